@@ -1,11 +1,11 @@
 // The dialog that steers a name: it writes the name's addresses or hosts, and its _steer policy.
 
 import { h } from './dom.js'
-import { openChange, rrsetAt } from './change.js'
+import { accepts, openChange, rrsetAt } from './change.js'
 import { withoutDot } from './format.js'
 import { ownerOf, refuse, relative, textOf } from './rdata.js'
 import { bound, nameField, textArea } from './record.js'
-import { cleaned, policyName, policyRRsets, readPolicy } from './steer.js'
+import { cleaned, fitted, policyName, policyRRsets, readPolicy } from './steer.js'
 import { button, field, input, notice } from './ui.js'
 import { redraw, world } from './world.js'
 
@@ -59,7 +59,12 @@ export function openPolicy(zone, given) {
     const colos = [...world.status.colos.map(c => c.name), ...before.draft.targets.map(t => t.text)]
     const wanted = cleaned({ ...draft, check: checkOf() }, zone, colos)
     const needsTargets = !before.policy || before.draft.targets.length > 0 // a policy may be only for names below
-    return wanted.targets.length > 0 || !needsTargets ? policyRRsets(name, wanted, before) : null
+    if (needsTargets && !wanted.targets.length) return null
+
+    // The node refuses the settings of a new web check while a member runs an older release. Customers see no members.
+    const best = fitted(wanted, before.draft)
+    const [preferred, plain] = [best, wanted].map(one => policyRRsets(name, one, before))
+    return !best.ttl || await accepts(zone, preferred, read) ? preferred : plain
   }
 
   const body = () => [
@@ -136,5 +141,5 @@ const checkField = (draft, value) => field('Health check',
 
 const otherField = draft => h('details', { open: Boolean(draft.other) },
   h('summary', null, 'More settings'),
-  field('Other settings', input('other', { ...bound(draft, 'other'), placeholder: 'interval=10s; return=manual' }),
+  field('Other settings', input('other', { ...bound(draft, 'other'), placeholder: 'timeout=20s; return=manual' }),
     'They go into the policy as they are written, with semicolons between them.'))

@@ -4,6 +4,7 @@
 //   targets   {text, weight} of each address, host or colo; + joins the addresses of one server
 //   check     the value of check=
 //   other     all other settings, as written
+//   ttl       the highest TTL of the targets; only a new web check sets it
 
 import { addressOf, ascii, dotted, hostOf, refuse, textData, under } from './rdata.js'
 
@@ -109,6 +110,27 @@ export function cleaned(draft, zone, colos) {
   return { ...draft, targets, check: lacksScheme ? `https://${check}` : check }
 }
 
+const isWeb = check => /^https?:\/\//i.test(check ?? '')
+
+// A new web check gets what leeward init writes.
+const webSettings = [['interval', '5s'], ['timeout', '8s'], ['redirects', 'follow']]
+const webTTL = 10
+
+// fitted returns a cleaned draft with the settings that fit its check. A new web check gets those that the user has not
+// set. A check that replaces a web check loses those that it cannot have.
+export function fitted(draft, before) {
+  if (isWeb(draft.check) === isWeb(before.check)) return draft
+
+  const settings = settingsOf(draft.other)
+  if (!isWeb(draft.check)) {
+    const unfit = ['timeout', 'redirects', ...draft.check.includes('://') ? [] : ['interval']]
+    return { ...draft, other: joinSettings(settings.filter(([key]) => !unfit.includes(key))) }
+  }
+  const missing = webSettings.filter(([key]) => !new Map(settings).has(key))
+  return { ...draft, other: `${joinSettings(missing)}; ${draft.other}`, ttl: webTTL }
+}
+
+const addressTypes = ['A', 'AAAA', 'CNAME', 'ALIAS']
 const defaultTTL = 30
 
 // policyRRsets returns the RRsets that a cleaned draft needs. before has the draft that was read, the RRsets of the
@@ -117,13 +139,14 @@ export function policyRRsets(name, draft, before) {
   const policy = { name: policyName(name), type: 'TXT', ttl: before.policy?.ttl ?? 3600 }
   const [was, now] = [before.draft, draft].map(({ targets }) => apart(targets).map(t => t.text))
   const isSame = draft.kind === 'text' || (before.policy && String(was) === String(now))
-  const targets = isSame ? [] : targetRRsets(name, was, now, before.sets)
+  const present = draft.ttl ? before.sets.filter(set => addressTypes.includes(set.type)) : []
+  const targets = (isSame ? present : targetRRsets(name, was, now, before.sets))
+    .map(set => ({ ...set, ttl: Math.min(set.ttl, draft.ttl ?? Infinity) }))
   return [...targets, { ...policy, records: [textData(policyText(draft))] }]
 }
 
 // targetRRsets returns the RRsets of a name whose list of targets has changed. Addresses that were never listed stay.
 function targetRRsets(name, was, now, sets) {
-  const kinds = ['A', 'AAAA', 'CNAME', 'ALIAS']
   const ttlOf = (...types) => sets.find(set => types.includes(set.type))?.ttl
   const wanted = { A: [], AAAA: [], CNAME: [], ALIAS: [] }
 
@@ -135,5 +158,6 @@ function targetRRsets(name, was, now, sets) {
     const added = now.filter(text => addressOf(text) && !kept.map(plain).includes(text))
     for (const address of [...kept, ...added]) wanted[address.includes(':') ? 'AAAA' : 'A'].push(address)
   }
-  return kinds.map(type => ({ name, type, ttl: ttlOf(type) ?? ttlOf(...kinds) ?? defaultTTL, records: wanted[type] }))
+  const ttl = ttlOf(...addressTypes) ?? defaultTTL
+  return addressTypes.map(type => ({ name, type, ttl: ttlOf(type) ?? ttl, records: wanted[type] }))
 }

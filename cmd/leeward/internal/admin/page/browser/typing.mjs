@@ -69,11 +69,23 @@ const edits = [
   [[set('CNAME', 'a.example.')], 'hosts=a.example.', '192.0.2.1', ['A 192.0.2.1']],
 ]
 
+// Each row has a policy, the check after an edit, the other settings that it then has, and the new TTL of its name.
+const web = 'interval=5s; timeout=8s; redirects=follow'
+const checks = [
+  ['', 'http:///', web, 10],
+  ['check=tcp://:80; interval=2s', 'a.example/', 'timeout=8s; redirects=follow; interval=2s', 10],
+  ['', 'tcp://:80', '', null],
+  ['check=http:///', 'https:///', '', null],
+  [`check=http:///; ${web}`, 'https:///', web, null],
+  [`check=http:///; ${web}`, 'tcp://:80', 'interval=5s', null],
+  [`check=http:///; ${web}; min=1`, 'shop', 'min=1', null],
+]
+
 export async function typing({ page }) {
-  const got = await page.evaluate(async ({ rows, policies, edits, zone, sets }) => {
+  const got = await page.evaluate(async ({ rows, policies, edits, checks, zone, sets }) => {
     const load = name => import(`./page/${name}.js`) // in the browser
     const rdata = await load('rdata')
-    const { cleaned, policyRRsets, policyText, readPolicy } = await load('steer')
+    const { cleaned, fitted, policyRRsets, policyText, readPolicy } = await load('steer')
     const result = (name, ...given) => {
       try {
         return rdata[name](...given)
@@ -88,12 +100,19 @@ export async function typing({ page }) {
         .flatMap(s => s.records.map(r => `${s.type} ${r}`))
       return [sets, settings, text, records]
     }
+    const withCheck = ([settings, check]) => {
+      const before = { sets, policy: { ttl: 60 }, draft: readPolicy(`v=steer1; ${settings}`, sets) }
+      const draft = fitted(cleaned({ ...before.draft, check }, zone, []), before.draft)
+      const ttl = policyRRsets(`www.${zone}`, draft, before).find(s => s.type === 'A')?.ttl ?? null
+      return [settings, check, readPolicy(policyText(draft), sets).other, ttl]
+    }
     return {
+      checks: checks.map(withCheck),
       rows: rows.map(row => [...row.slice(0, -1), result(...row.slice(0, -1))]),
       policies: policies.map(([settings]) => readPolicy(`v=steer1; ${settings}`, sets))
         .map(draft => [policyText(cleaned(draft, zone, ['ams', 'iad'])).replace('v=steer1; ', ''), draft.kind]),
       edits: edits.map(edited),
     }
-  }, { rows, policies, edits, zone, sets: [set('A', '192.0.2.1')] })
-  assert.deepEqual(got, { rows, policies, edits })
+  }, { rows, policies, edits, checks, zone, sets: [set('A', '192.0.2.1')] })
+  assert.deepEqual(got, { rows, policies, edits, checks })
 }

@@ -12,6 +12,9 @@ import {
   submit, tabTo, world,
 } from './user.mjs'
 
+const asWithOlderMember = route => (route.request().postData().includes('timeout=')
+  ? route.fulfill({ json: { error: 'the policy needs release 0.6 on all nodes', warnings: [] } }) : route.continue())
+
 // A new user gets from nothing to two addresses with failover, with the keyboard alone.
 async function failover() {
   await signIn('operator')
@@ -26,12 +29,19 @@ async function failover() {
 
   await tabTo(page.getByRole('button', { name: 'Steer a name' }))
   await picture('new-zone')
+  await page.route('**/check', asWithOlderMember)
   await keys('Enter', 'www')
   await tabTo(dialog.getByLabel('Target 1', { exact: true }))
   await keys(standby)
   await tabTo(dialog.getByLabel('Target 2', { exact: true }))
   await keys(primary, 'Tab', 'Enter') // moves it up
-  await see(`"v=steer1; policy=failover; order=${primary},${standby}; check=http://www.example.com/"`, dialog)
+  const policy = `v=steer1; policy=failover; order=${primary},${standby}; check=http://www.example.com/`
+  await see(`"${policy}"`, dialog)
+  await page.unroute('**/check')
+  await tabTo(dialog.getByLabel('Target 2', { exact: true }))
+  await page.keyboard.press('End')
+  await page.keyboard.press('Space') // any edit asks the node again
+  await see(`"${policy}; interval=5s; timeout=8s; redirects=follow"`, dialog)
   await checked()
   await picture('steer')
   await tabTo(dialog.getByRole('button', { name: 'Save' }))
