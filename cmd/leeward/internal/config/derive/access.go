@@ -76,7 +76,7 @@ func (c *Cache) accessOf(cfg *config.Config, nodeKeys []*tsig.Key, earlier map[*
 		rule := dnsserver.Rule{Key: k.Name, TLS: true, Private: true}
 		if release, ok := earlier[k]; ok {
 			rule.Unless = func(origin zones.Name) bool { return c.ReleaseOf(origin) > release }
-			rule.TLS, rule.Private = release >= 3, false
+			rule.TLS, rule.Private = release >= 3, release >= 4
 			rule.Sole = true // zones.transfer may admit the address of the node
 		}
 		if c.Cluster.Key == nil {

@@ -82,6 +82,10 @@ func OwnCopies(
 	quiet := slog.New(slog.DiscardHandler)
 
 	list, err := transfer.Fetch(ctx, ListName(o.Node), from, quiet)
+	if err != nil { // without gossip, the member's release is unknown
+		from[0].Key = (&Follower{opts: o}).keys(release5Keys)[0]
+		list, err = transfer.Fetch(ctx, ListName(o.Node), from, quiet)
+	}
 	if err != nil && strings.Contains(err.Error(), "it answers ") {
 		return nil, nil, ErrNoList
 	}

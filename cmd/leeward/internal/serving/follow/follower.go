@@ -75,16 +75,18 @@ const purpose = "zones follow"
 const (
 	earlierKeys  = ".follow.leeward.invalid."
 	release3Keys = ".follow3.leeward.invalid."
-	presentKeys  = ".follow4.leeward.invalid."
+	release5Keys = ".follow4.leeward.invalid." // also those of 0.4
+	presentKeys  = ".follow6.leeward.invalid."
 )
 
 // Keys returns the keys for transfers between nodes, and the last release that uses each of the earlier ones. Without a
 // gossip key, their secret is well known. This is safe, because gossip and transfers then use only loopback.
 func (f *Follower) Keys() (all []*tsig.Key, earlier map[*tsig.Key]int) {
 	all, earlier = f.keys(presentKeys), map[*tsig.Key]int{}
-	for i, suffix := range []string{earlierKeys, release3Keys} {
+	lastRelease := []int{2, 3, 5}
+	for i, suffix := range []string{earlierKeys, release3Keys, release5Keys} {
 		for _, key := range f.keys(suffix) {
-			all, earlier[key] = append(all, key), 2+i
+			all, earlier[key] = append(all, key), lastRelease[i]
 		}
 	}
 	return all, earlier
@@ -170,6 +172,8 @@ func (f *Follower) primariesOf(m cluster.Member) []transfer.Primary {
 	suffix := presentKeys
 	if release.Lacks(m.Version, release.PrivateZones) {
 		suffix = release3Keys
+	} else if release.Lacks(m.Version, release.PageSettings) {
+		suffix = release5Keys
 	}
 	return []transfer.Primary{{Addr: m.Addr, Key: f.keys(suffix)[0], Channel: channel.(*transfer.Channel)}}
 }

@@ -21,17 +21,17 @@ import (
 // Releases before 0.3 cannot steer by address. They refuse a zone file with such a policy. But if the policy reaches
 // them in another way they ignore it, and give all addresses to everyone. So it must not reach them. The
 // same holds for hosts= and spare=. They load an ALIAS that leads outside, but answer SERVFAIL for it.
-// Release 0.3 treats + in a policy in the same way.
+// Release 0.3 treats + in a policy in the same way, and releases before 0.6 timeout= and redirects=.
 
 // ReleaseOf returns the first release that can serve the version of a zone for followers. Any goroutine may call it.
-func (c *Chain) ReleaseOf(origin zones.Name) int {
+func (c *Chain) ReleaseOf(origin zones.Name) (first int) {
 	if !c.Private().Public(origin) {
-		return release.PrivateZones
+		first = release.PrivateZones
 	}
 	if zone := c.Current().Offered.Zone(origin); zone != nil {
-		return zone.Release()
+		first = max(first, zone.Release())
 	}
-	return 0
+	return first
 }
 
 // nodesWithout returns the members that lack a feature, and have not left.
@@ -135,7 +135,7 @@ func (c *Chain) EarlierProblems(f *api.Findings) {
 // TooNew says that some nodes cannot serve zones that need a release.
 func TooNew(first int, zones, nodes []string) string {
 	what := "steer single addresses or hosts, or give a spare"
-	if first == release.PageSettings {
+	if first >= release.PageSettings {
 		what = "read timeout= or redirects= in a policy"
 	} else if first > release.Addresses {
 		what = "join addresses with + or read ;; in a policy, or steer among sources"

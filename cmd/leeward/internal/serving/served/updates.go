@@ -115,8 +115,11 @@ func (c *Chain) admit(u *update.Request) string {
 			u.Prerequisites[i].TTL = 0
 		}
 	}
-	if c.nodesWithout(release.History) == nil {
+	if c.nodesWithout(release.PageSettings) == nil {
 		return ""
+	}
+	if c.nodesWithout(release.History) == nil {
+		return c.needs(c.newestPart(u))
 	}
 
 	if u.Order != update.Grant { // no history is kept, and release 0.2 cannot read an author
