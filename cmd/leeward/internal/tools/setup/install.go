@@ -72,7 +72,7 @@ func (h Installer) Init(ctx context.Context, s Plan, resolvers []netip.AddrPort)
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s\nOn each standby, run \"leeward join\", and paste this secret line:\n%s\n\n%s",
+	return fmt.Sprintf("%s\nOn each standby, run \"leeward join\", and paste this secret line:\n%s\n%s",
 		firewall, pack(dated(s.sharedFiles(), written.ModTime())), LastStep), nil
 }
 
@@ -328,8 +328,9 @@ func (h Installer) write(cfg *config.Config, files []file) error {
 	for _, f := range files {
 		err = cmp.Or(err, f.permit(h.path(f.Name)), util.Sync(filepath.Dir(h.path(f.Name))))
 	}
-	if err == nil && len(fresh) > 0 {
-		printWritten(h.Out, h.Directory, fresh)
+	lasting := util.Filter(fresh, func(f file) bool { return f.Name != state.NewFile })
+	if err == nil && len(lasting) > 0 {
+		printWritten(h.Out, h.Directory, lasting)
 	}
 	return err
 }
@@ -434,7 +435,8 @@ func (h Installer) test(cfg *config.Config, status api.Status) (r report) {
 		r.add(false, "%s", z.Error)
 	}
 	for _, s := range status.Services {
-		r.add(s.Measured == steering.Up, "%s at %s: %s", s.Check, s.Address, s.Reason)
+		check, _, _ := strings.Cut(s.Check, " ") // without its settings
+		r.add(s.Measured == steering.Up, "%s at %s: %s", check, s.Address, s.Reason)
 	}
 	for _, problem := range status.Problems {
 		if strings.Contains(problem, "only a redirect") {

@@ -50,7 +50,8 @@ const (
 )
 
 func printWritten(out io.Writer, dir string, files []file) {
-	fmt.Fprintf(out, "wrote %s in %s\n", util.FirstFew(util.Map(files, func(f file) string { return f.Name }), 6, ", "), dir)
+	names := util.Map(files, func(f file) string { return f.Name })
+	fmt.Fprintf(out, "wrote %s in %s\n", util.FirstFew(names, 6, " "), dir)
 }
 
 func (s Plan) printNotes(out io.Writer) {

@@ -205,7 +205,7 @@ func (s Plan) witnessKeys() string {
 		return ""
 	}
 
-	text := "\nsteering:\n  # Outside name servers, which show a host whether its own line works.\n  witnesses:\n"
+	text := "\nsteering:\n  witnesses:\n"
 	for _, w := range s.witnesses {
 		text += fmt.Sprintf("    - {address: %q, zone: %q}\n", w.addr, w.zone)
 	}
