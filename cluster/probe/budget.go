@@ -187,7 +187,7 @@ func (s *scheduler) reportCrowded() {
 
 	webURLs := map[*host]int{}
 	for _, w := range s.scheduled {
-		if w.host.isCrowded() && w.hasWebURL() {
+		if w.host.isCrowded() && w.check.waits {
 			webURLs[w.host]++
 		}
 	}

@@ -63,6 +63,8 @@ func newCheckFunc(c steering.Check, d *dialer) (checkFunc, error) {
 type check struct {
 	steering.Check
 	overTCP bool
+	waits   bool          // it is a URL check of a web server, see pageWatch
+	sparse  bool          // see Turn
 	price   time.Duration // estimated processor time of a probe
 	run     checkFunc     // nil: not prepared yet, or invalid
 	invalid error
@@ -80,6 +82,28 @@ func newCheck(c steering.Check) *check {
 	}
 	return made
 }
+
+// newURLCheck is like newCheck, for a check that a policy writes as a URL.
+func newURLCheck(c steering.Check) *check {
+	made := newCheck(c)
+	if made.isWeb() {
+		made.waits = true
+		made.sparse = made.Interval >= sparseInterval
+		made.Headers = append([]string{"Accept-Encoding: gzip"}, c.Headers...)
+	}
+	return made
+}
+
+// limit returns the time for a probe. If the check waits for pages, that is only the time to connect.
+func (c *check) limit() time.Duration {
+	if c.waits {
+		return connectLimit
+	}
+	return c.Timeout
+}
+
+// patience returns how long a check waits for a page.
+func (c *check) patience() time.Duration { return max(leastPatience, 2*c.Timeout) }
 
 // connects reports whether a check only opens a connection, and does not need the exact time of the answer.
 func (c *check) connects() bool { return c.Type == steering.CheckTCP && c.Slow == 0 }

@@ -52,13 +52,13 @@ func (d *dialer) dial(ctx context.Context, network string, addr netip.AddrPort) 
 		return nil, nil, explain(err, addr)
 	}
 
-	if a, ok := ctx.Value(replyKey{}).(*reply); ok {
-		a.phase = connected
-		a.repeated = a.repeated || time.Since(began) >= firstRepeat
-	}
-
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // on error the connection is closed normally
+	}
+
+	if a, ok := ctx.Value(replyKey{}).(*reply); ok && !a.noteConnection(time.Since(began)) {
+		_ = conn.Close() // nothing was sent
+		return nil, nil, errOnlyConnect
 	}
 
 	woken := make(chan struct{})
@@ -89,6 +89,9 @@ func explain(err error, addr netip.AddrPort) error {
 // errProhibited means that a router on the path rejects the connection (ICMPv6 administratively prohibited and
 // similar). Linux returns the same error number if a route of this host prohibits the connection.
 var errProhibited = pathEnds("prohibited by a router")
+
+// errNoRoute is what noRoute means for a witness: this node is cut off from it.
+var errNoRoute = pathEnds("this host has no route")
 
 // noRoute means that this host itself has no route to an address.
 type noRoute struct{ to netip.Addr }
@@ -150,7 +153,7 @@ func (d *dialer) probeWitness(ctx context.Context, addr netip.AddrPort) error {
 	}
 
 	if _, ok := errors.AsType[noRoute](err); ok {
-		return pathEnds("this host has no route")
+		return errNoRoute
 	}
 	return err
 }

@@ -62,15 +62,17 @@ func (e *execCheck) run(ctx context.Context, addr netip.Addr) error {
 	for i := 1; i < len(command); i++ {
 		command[i] = strings.ReplaceAll(command[i], "{address}", addr.Unmap().String())
 	}
-	began := time.Now()
-	output, err := util.Program{Command: command, Timeout: e.timeout}.Run(ctx)
+
+	// The deadline of the probe ends the program earlier, unless this node lags all the time.
+	began, longest := time.Now(), (1+mostExtensions)*e.timeout
+	output, err := util.Program{Command: command, Timeout: longest}.Run(ctx)
 
 	exit, ended := errors.AsType[*exec.ExitError](err)
 	switch {
 	case err == nil:
 		e.worked.Store(true)
 		return nil
-	case ctx.Err() != nil || time.Since(began) >= e.timeout:
+	case ctx.Err() != nil || time.Since(began) >= longest:
 		return context.DeadlineExceeded
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.EACCES):
 		return invalidCheck{fmt.Errorf("%w; %s", err, hiddenFiles)}

@@ -47,6 +47,7 @@ type rules struct {
 	rise     int           // consecutive regular successes until the vote rises, at least 1
 	remember time.Duration // how long a fall is remembered; 0: not at all
 	scored   bool          // losses count in a lossScore; false for uplinks, see Prober.Losses
+	sparse   bool          // see Turn; clients return at once after a blip
 }
 
 // history turns the results of one target's probes into a vote.
@@ -63,10 +64,11 @@ type history struct {
 	failingSince time.Time // start of the first of these failures
 	passes       int       // number of consecutive successes of regular probes at the end of the results
 	lastLoss     failure
-	sameLosses   int     // number of consecutive losses with this failure
-	sporadic     bool    // the last run of failures was too short for an outage
-	hangs        bool    // the last probe of a web server connected, and then timed out
-	late         failure // detail for such timeouts, if a patient probe has got the page; otherwise ""
+	sameLosses   int           // number of consecutive losses with this failure
+	sporadic     bool          // the last run of failures was too short for an outage
+	hangs        bool          // the last probe of a web server connected, and then timed out
+	lateAfter    time.Duration // the timeout, if a patient probe has got the page after it; otherwise 0
+	failedFor    time.Duration // estimated total length of the outages in fallMemory
 	losses       window
 	score        lossScore // stays zero unless rules.scored is set
 	fallMemory   fallMemory
@@ -150,6 +152,11 @@ func (h *history) down() bool { return h.voted && h.vote.State == steering.VoteD
 // longer than probes.
 func (h *history) mayBeLate() bool { return h.down() && h.hangs }
 
+// isUnsettled reports whether recent losses still affect the vote, or soon may.
+func (h *history) isUnsettled() bool {
+	return h.vote.State == steering.VoteLossy || h.vote.Turning || h.measures()
+}
+
 func (h *history) downFor(d time.Duration, now time.Time) bool {
 	return h.down() && now.Sub(h.vote.Since) >= d
 }
@@ -205,6 +212,9 @@ func (h *history) count(p pendingProbe, now time.Time) {
 		h.failures++
 		h.passes, h.sporadic = 0, h.failures < h.rules.fall
 	default:
+		if h.down() && h.failures > 0 { // the outage has ended at some time since the last probe
+			h.failedFor += max(p.at.Sub(h.failingSince)-h.rules.interval/2, time.Second)
+		}
 		h.failures = 0
 		if !p.recheck {
 			h.passes++
@@ -212,9 +222,9 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	}
 
 	if !h.mayBeLate() {
-		h.late = failure{}
-	} else if h.late.cause != 0 && p.failure == timeout {
-		p.failure = h.late
+		h.lateAfter = 0
+	} else if h.lateAfter != 0 && p.failure == timeout {
+		p.failure = slowerThan(h.lateAfter)
 	}
 
 	lost := p.outcome != passed
@@ -389,9 +399,15 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 		h.fallMemory.falls, h.forgiven = h.fallMemory.falls-1, true // it must not delay the end of a real failure
 	}
 	v.Rose, h.overruled = wasDown && state == steering.VoteUp && !h.overruled, false
+	if h.wasBlip() {
+		v.Rose = false
+	}
 
 	switch {
 	case state == steering.VoteDown:
+		if h.fallMemory.remembered(now) == 0 {
+			h.failedFor = 0
+		}
 		h.forgiven = h.forgiven && now.Sub(h.fallMemory.last) < h.rules.remember
 		if !h.score.isLossy() { // otherwise its score delays the return of clients
 			h.fallMemory.fall(now)
@@ -409,6 +425,14 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 	}
 
 	h.voted = true
+}
+
+// longestBlip is how long a server may fail, as during a deploy, and still get all its clients back at once.
+const longestBlip = 20 * time.Second
+
+// wasBlip reports whether the recent outages were so short that clients need no ramp. Most have not left yet.
+func (h *history) wasBlip() bool {
+	return h.rules.sparse && h.failedFor > 0 && h.failedFor < longestBlip
 }
 
 // nextDetail returns the vote's detail. If the reasons of losses alternate, this must not cause a new sheet with every

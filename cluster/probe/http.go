@@ -40,7 +40,7 @@ var (
 )
 
 // httpCheck requests a path, on a new connection each time. It uses HTTP/2 only if the server refuses HTTP/1.1, because
-// many healthy servers have faults or other rules in HTTP/2. It does not follow redirects.
+// many healthy servers have faults or other rules in HTTP/2. Only a followingCheck follows redirects.
 //
 // The check passes if the status is an expected one, and the first 64 KiB of the body arrive in time. It fails on a
 // path that loses only large packets, because the request or the body is lost. A check that expects a text reads until
@@ -57,6 +57,9 @@ func newHTTP(c steering.Check, d *dialer) (checkFunc, error) {
 	h, err := newHTTPCheck(c, d)
 	if err != nil {
 		return nil, err
+	}
+	if c.Follow {
+		return (&followingCheck{first: h}).run, nil
 	}
 	return h.run, nil
 }
@@ -90,6 +93,10 @@ func (h *httpCheck) run(ctx context.Context, addr netip.Addr) error {
 	known := h.quirks.get(addr)
 	for q := known; ; {
 		err := h.send(ctx, addr, request, q)
+		if _, leadsOn := errors.AsType[redirect](err); leadsOn {
+			return err
+		}
+
 		next, repeat := q.after(err, q.unpadded && !known.unpadded, canHTTP2)
 		if next != q {
 			h.quirks.set(addr, next)
@@ -141,10 +148,13 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 
 	r, err := exchange(conn, request, !q.unpadded)
 	if err == nil {
-		err = h.judge(r)
 		if a, ok := ctx.Value(replyKey{}).(*reply); ok {
 			a.status = r.status
 		}
+		if next := h.behind(r); next != nil {
+			return redirect{next, r.setsCookie}
+		}
+		err = h.judge(r)
 	}
 	if err = inOwnWords(err, errMalformed); unnegotiated && r.status == 0 && (err == errMalformed || isClosed(err)) {
 		return noHTTP1{err}
@@ -294,6 +304,9 @@ type response struct {
 	status int
 	gzip   bool // the body is compressed
 	body   io.Reader
+
+	location   string
+	setsCookie bool
 }
 
 // isFinal reports whether this is the last response. For example, 103 (Early Hints) is followed by another one.
@@ -337,7 +350,7 @@ func (h *httpCheck) judge(r response) error {
 	}
 
 	body := &io.LimitedReader{R: r.body, N: maxSearched}
-	if r.gzip { // some servers have only a compressed page
+	if r.gzip {
 		page, err := gzip.NewReader(io.LimitReader(r.body, maxSearched))
 		if err != nil {
 			return err

@@ -67,11 +67,13 @@ func readHeader(reader *bufio.Reader) (r response, err error) {
 		return r, err
 	}
 	r.gzip = slices.Contains(slices.Concat(header["content-encoding"], header["transfer-encoding"]), "gzip")
+	r.location = cmp.Or(header["location"]...)
+	r.setsCookie = header["set-cookie"] != nil
 	r.body, err = bodyOf(reader, r.status, header)
 	return r, err
 }
 
-// readFields reads a header or trailer, and returns the items in the fields that describe the body.
+// readFields reads a header or trailer, and returns the items in the fields that describe the body or a redirect.
 func readFields(reader *bufio.Reader) (map[string][]string, error) {
 	header, name := map[string][]string{}, ""
 	for {
@@ -80,18 +82,22 @@ func readFields(reader *bufio.Reader) (map[string][]string, error) {
 			return header, err
 		}
 
-		line = strings.ToLower(line)
 		value, ok := line, true
 		if line[0] != ' ' && line[0] != '\t' { // otherwise the line continues the previous field
 			name, value, ok = strings.Cut(line, ":")
+			name = strings.ToLower(name)
 		}
 
 		if !ok || strings.Contains(line, "\x00") {
 			return nil, errMalformed
 		}
 
-		if name == "content-length" || name == "content-encoding" || name == "transfer-encoding" {
-			header[name] = append(header[name], strings.Fields(strings.ReplaceAll(value, ",", " "))...)
+		switch name {
+		case "content-length", "content-encoding", "transfer-encoding":
+			items := strings.Fields(strings.ReplaceAll(strings.ToLower(value), ",", " "))
+			header[name] = append(header[name], items...)
+		case "location", "set-cookie":
+			header[name] = append(header[name], strings.TrimSpace(value))
 		}
 	}
 }
@@ -318,6 +324,8 @@ func (s *stream) readHeader(f *http2.MetaHeadersFrame) (err error) {
 	}
 
 	s.gzip = strings.EqualFold(header.Get("Content-Encoding"), "gzip")
+	s.location = header.Get("Location")
+	s.setsCookie = header.Get("Set-Cookie") != ""
 	length := header.Get("Content-Length")
 	if s.sized = length != "" && mayHaveBody(s.status); s.sized {
 		s.due, err = strconv.ParseInt(length, 10, 64)

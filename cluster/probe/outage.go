@@ -59,9 +59,6 @@ type outage struct {
 
 func (h *host) isCrowded() bool { return h != nil && h.rate > MaxRate }
 
-// hasWebURL reports whether a watch has a URL check of a web server. Named checks keep their own rules.
-func (w *watch) hasWebURL() bool { return w.check.isWeb() && steering.IsURL(w.target.Check) }
-
 // recheckRank returns the rank of a service's next recheck. On a crowded address, rechecks could take all probes. So
 // they go first only to confirm a failure, and only while that failure does not seem to be the whole server's.
 func (s *scheduler) recheckRank(w *watch) rank {
@@ -75,7 +72,7 @@ func (s *scheduler) recheckRank(w *watch) rank {
 // sampleResult adds a result to the sample of its port. Call it before the result counts for the vote.
 func (s *scheduler) sampleResult(p probe, r result, now time.Time) {
 	w := p.watch
-	if r.outcome == void || !w.host.isCrowded() || !w.hasWebURL() {
+	if r.outcome == void || !w.host.isCrowded() || !w.check.waits {
 		return
 	}
 
@@ -101,7 +98,7 @@ func (s *scheduler) shareOutage(at hostPort, r result, since, now time.Time) {
 	o := &outage{}
 	for _, w := range s.scheduled {
 		h := w.history
-		if s.portOf(w) != at || !w.hasWebURL() || h.down() && h.failingSince.Before(since) {
+		if s.portOf(w) != at || !w.check.waits || h.down() && h.failingSince.Before(since) {
 			continue
 		}
 

@@ -53,6 +53,7 @@ type Prober struct {
 	usedCPU     func() time.Duration
 
 	assigned chan struct{} // one slot: the watches have changed
+	prompted chan struct{} // one slot: there are prompts
 	changed  chan struct{} // one slot: a vote has changed
 	running  atomic.Bool
 	reached  atomic.Pointer[time.Time] // see Reached
@@ -66,6 +67,8 @@ type Prober struct {
 	sentinels  []*watch                            // see chooseSentinels; sorted by target
 	news       map[steering.TargetID]struct{}      // the targets whose votes have changed since the last call of News
 	restored   map[steering.TargetID]steering.Vote // votes that Recall has set for the next assignment
+	prompts    map[steering.TargetID]bool          // see Prompt
+	turn       func(steering.Target) Turn          // may be nil
 	down       func(steering.TargetID) bool
 	doubtful   func(steering.TargetID) bool // may be nil
 	blind      func([]steering.Vote) bool   // may be nil
@@ -98,6 +101,8 @@ func New(o Options) *Prober {
 		now:        o.Now,
 		usedCPU:    usedCPU,
 		news:       map[steering.TargetID]struct{}{},
+		prompts:    map[steering.TargetID]bool{},
+		prompted:   make(chan struct{}, 1),
 		assigned:   make(chan struct{}, 1),
 		changed:    make(chan struct{}, 1),
 	}
@@ -108,7 +113,8 @@ type Assignment struct {
 	Targets []steering.Target // targets with an unknown check are skipped
 	// CheckOf looks up a check that is not in Options.Checks, such as a URL check. CheckOf may be nil.
 	CheckOf func(name string) (steering.Check, bool)
-	// Witnesses are probed by TCP at the pace of the default check. Any answer of the host counts as a success.
+	// Witnesses are probed at the pace of the default check, and those with a zone more rarely. Any answer of the host
+	// counts as a success.
 	Witnesses []steering.Witness
 	// Down reports whether the current or stored verdict on a target is down. It is called from several goroutines. A
 	// new target that is down needs several successes before it is voted up. Past falls delay the rise of a vote only
@@ -131,6 +137,9 @@ type Assignment struct {
 	// Blind reports whether the node is cut off, judging by its votes. If there are many services, Blind gets only a
 	// sample of their votes. If Blind is nil, the node never counts as cut off.
 	Blind func([]steering.Vote) bool
+	// Turn returns the place of this node among those that probe a server. It is called from another goroutine, and
+	// may be nil.
+	Turn func(steering.Target) Turn
 }
 
 // Assign replaces the targets and witnesses to probe. If one was already assigned, it keeps its history and vote. If
@@ -153,7 +162,9 @@ func (p *Prober) Assign(a Assignment) {
 	for _, t := range a.Targets {
 		c := cmp.Or(checks[t.Check], p.checks[t.Check])
 		if c == nil && a.CheckOf != nil {
-			if found, ok := a.CheckOf(t.Check); ok {
+			if found, ok := a.CheckOf(t.Check); ok && steering.IsURL(t.Check) {
+				c = newURLCheck(found)
+			} else if ok {
 				c = newCheck(found)
 			}
 		}
@@ -186,8 +197,11 @@ func (p *Prober) Assign(a Assignment) {
 
 	for _, witness := range a.Witnesses {
 		w := p.watches[witness.ID]
-		if w == nil {
+		if w == nil || cmp.Or(w.guest(), &guest{}).zone != witness.Zone {
 			w = p.newWatch(steering.Target{ID: witness.ID, Addr: witness.Addr.Addr()}, checks[""], false)
+			if witness.Zone != "" {
+				w.loss.guest = &guest{zone: witness.Zone}
+			}
 			w.witness, w.history.rules.scored = new(witness.Addr), true
 			w.near = slices.Contains(a.Near, w.target.Addr)
 			p.restoreVote(w)
@@ -203,6 +217,7 @@ func (p *Prober) Assign(a Assignment) {
 
 	p.checks, p.watches, p.sentinels, p.restored = checks, watches, chooseSentinels(watches), nil
 	p.down, p.doubtful, p.blind, p.owners = a.Down, a.Doubtful, a.Blind, chooseOwners(watches, a.Owners)
+	p.turn = a.Turn
 	p.shared = listOwners(a.Owners)
 	p.updateBlind()
 	util.Signal(p.assigned)
@@ -212,7 +227,10 @@ func (p *Prober) newWatch(t steering.Target, c *check, presumedDown bool) *watch
 	w := &watch{
 		target:  t,
 		check:   c,
-		history: newHistory(t.ID, rules{c.Interval, c.Fall, c.Rise, p.remember, t.Check != ""}, presumedDown),
+		history: newHistory(t.ID, rules{c.Interval, c.Fall, c.Rise, p.remember, t.Check != "", c.sparse}, presumedDown),
+	}
+	if c.waits {
+		w.pages = &pageWatch{myTurn: true}
 	}
 	if t.Check == "" {
 		w.loss = &lossWatch{}
@@ -241,10 +259,17 @@ func (p *Prober) restoreVote(w *watch) {
 		w.vote, w.voted = old.vote, old.voted
 	}
 
-	if w.voted {
-		w.history.restore(w.vote, p.now())
-		p.announce(w.target.ID)
+	if !w.voted {
+		return
 	}
+
+	vote := w.vote
+	if w.pages != nil && vote.Cause == steering.CauseSlow { // the history does not count late pages
+		w.pages.slow, w.pages.lateScore = true, slowScore
+		vote = steering.Vote{Target: vote.Target, Since: vote.Since}
+	}
+	w.history.restore(vote, p.now())
+	p.announce(w.target.ID)
 }
 
 // Forget discards the votes that were caused by unanswered probes after the time since. Call it if this node was cut
@@ -260,6 +285,9 @@ func (p *Prober) Forget(since time.Time) {
 			next := p.newWatch(w.target, w.check, false)
 			next.witness, next.own, next.history.rules.scored = w.witness, w.own, w.history.rules.scored
 			next.behindNAT, next.near = w.behindNAT, w.near
+			if w.witness != nil {
+				next.loss.guest = w.guest()
+			}
 			watches[id] = next
 			p.announce(id)
 		}
@@ -372,6 +400,20 @@ func (p *Prober) announce(id steering.TargetID) {
 // may receive from the channel.
 func (p *Prober) Changed() <-chan struct{} { return p.changed }
 
+// publishHistory gives a watch the vote that follows from its results, if there is one.
+func (s *scheduler) publishHistory(w *watch, now time.Time) {
+	v, voted := w.history.vote, w.history.voted
+	if w.pages != nil {
+		v, voted = w.voteWithTimes(now)
+	}
+
+	if voted && w.localFaults < w.check.Fall {
+		s.publish(w, v, now)
+	} else {
+		s.dropVote(w)
+	}
+}
+
 // publish makes v the vote of w. If the vote's State changes, publish logs the change.
 func (s *scheduler) publish(w *watch, v steering.Vote, now time.Time) {
 	before, voted := w.vote, w.voted
@@ -386,6 +428,11 @@ func (s *scheduler) publish(w *watch, v steering.Vote, now time.Time) {
 
 	if voted && before == v {
 		return
+	}
+
+	changes := before.State != v.State || before.Silent() != v.Silent()
+	if changes && (before.Silent() || v.Silent()) && w.mayShowLine() {
+		s.alertWitnesses(now)
 	}
 
 	switch current := s.setVote(w, v, true); {
@@ -535,7 +582,7 @@ func (s *scheduler) discardBlindVotes(answered *watch, now time.Time) {
 	// When a node goes blind, the votes of all targets fall within a short time.
 	stretched := s.Strain().Stretched
 	fellThen := func(w *watch) bool {
-		within := 2*w.check.Interval + 2*w.check.Timeout + time.Duration(w.check.Fall)*recheckEvery
+		within := 2*w.check.Interval + 2*w.check.limit() + time.Duration(w.check.Fall)*recheckEvery
 		if w.isService() {
 			within = time.Duration(float64(within) * max(1, stretched[w.lane.owner]))
 		}

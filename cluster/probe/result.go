@@ -1,7 +1,6 @@
 package probe
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -11,9 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"runtime"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 	"unicode/utf8"
@@ -38,6 +35,7 @@ func (f failure) Error() string { return f.text }
 
 var (
 	timeout     = failure{cause: steering.CauseTimeout, text: "timeout"}
+	overdue     = failure{cause: steering.CauseOverdue, text: "slow: no page before the timeout"}
 	packetsLost = failure{cause: steering.CausePacketLoss, text: "slow: packets are lost"}
 )
 
@@ -79,21 +77,33 @@ const (
 // reply is the raw result of a probe.
 type reply struct {
 	err       error
-	took      time.Duration
+	took      time.Duration // without the lag of this node
 	phase     probePhase
 	repeated  bool // the handshake was lost, and repeated
-	cancelled bool // the probe was cancelled, or this node was suspended during the probe
+	cancelled bool
 	late      bool // this node had no CPU time during a part of the probe
 
 	validity *validity // of the server's certificate; nil: none was verified
 	status   int       // of the HTTP response; 0: none has come
+
+	mayAsk        func() bool // decides whether a probe that has connected asks for the page; nil: it does
+	request       *request    // nil: the probe has not asked, or its check does not wait for pages
+	onlyConnected bool
+}
+
+// noteConnection records a handshake, and reports whether the probe goes on.
+func (a *reply) noteConnection(took time.Duration) bool {
+	isFirst := a.phase == connecting
+	a.phase = connected
+	a.repeated = a.repeated || took >= firstRepeat
+	a.onlyConnected = isFirst && a.mayAsk != nil && !a.mayAsk()
+	return !a.onlyConnected
 }
 
 // conclude decides the outcome of a probe. The first matching row applies:
 //
 //	probe                                           outcome
 //	cancelled                                       void
-//	slow or timed out while this node ran late      void, and a fault of this node
 //	no error, took longer than limit (0: none)      slow
 //	no error, but the handshake was repeated        delayed
 //	no error                                        passed
@@ -104,9 +114,6 @@ func conclude(order uint64, a reply, addr netip.Addr, limit time.Duration) finis
 	switch {
 	case a.cancelled:
 		r.outcome = void
-	case a.late && (a.err == nil && limit > 0 && a.took > limit || a.err != nil && failureOf(a.err, addr) == timeout):
-		r.outcome = void
-		return finishedProbe{result: r, localFault: errLate}
 	case a.err == nil && limit > 0 && a.took > limit:
 		r.outcome, r.failure = slow, slowerThan(limit)
 	case a.err == nil && a.repeated && !a.late:
@@ -223,9 +230,6 @@ func clip(s string) string {
 	return strings.ToValidUTF8(s, "?")
 }
 
-// errLate means that this node had no CPU time for a probe.
-var errLate = errors.New("this node has too little CPU time")
-
 // invalidCheck means that this node cannot make the probes of a check.
 type invalidCheck struct{ error }
 
@@ -264,66 +268,6 @@ func (c *faultLog) report(t steering.Target, err error, now time.Time) {
 	c.logger.Warn("this node cannot probe: discarding results, and removing its votes if this continues",
 		"error", err, "address", t.Addr, "discarded", c.since)
 	c.since = 0
-}
-
-// The lagMeter checks the clock every lagTick. A late check shows that this node was stopped, swapped out or short of
-// CPU time.
-const (
-	lagTick = 50 * time.Millisecond
-	maxLag  = time.Second // a probe that ran during a longer lag does not count
-)
-
-// lagMeter measures for how long this node did not run. During that time it could not read answers.
-//
-// It uses the monotonic clock, which continues while a process is stopped, but not while the host is suspended. A
-// suspended host needs no correction, because its timeouts stop too.
-type lagMeter struct {
-	now func() time.Time
-
-	mu   sync.Mutex
-	last time.Time // time of the last check; zero: run() is not running
-	lag  time.Duration
-}
-
-// total returns the total time in which this node did not run. It checks the clock itself, because the regular check
-// may come too late after a pause.
-func (p *lagMeter) total() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	now := p.now()
-	if !p.last.IsZero() {
-		p.lag += max(0, now.Sub(p.last)-lagTick)
-		p.last = now
-	}
-	return p.lag
-}
-
-// run checks the clock until ctx ends.
-func (p *lagMeter) run(ctx context.Context) {
-	p.set(p.now())
-	defer p.set(time.Time{})
-	for range util.Every(ctx, lagTick) {
-		p.total()
-
-		// The runtime runs a goroutine first if a timer has woken it. A goroutine that an answer has woken waits behind
-		// all others. Yielding measures that wait.
-		yielded := time.Now()
-		runtime.Gosched()
-		p.add(time.Since(yielded) - lagTick)
-	}
-}
-
-func (p *lagMeter) add(lag time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.lag += max(0, lag)
-}
-
-func (p *lagMeter) set(last time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.last = last
 }
 
 // usedCPU returns the processor time of this process and of the programs that it has run.

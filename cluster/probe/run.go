@@ -87,6 +87,8 @@ func (r *runner) loop(ctx context.Context) {
 		case <-timer.C:
 		case <-r.assigned:
 			r.adopt(r.now())
+		case <-r.prompted:
+			r.followPrompts(r.now())
 		case e := <-r.results:
 			r.end(e)
 		}
@@ -129,31 +131,66 @@ func (r *runner) prepare(c *check) error {
 
 // ask probes a target or witness once.
 func (r *runner) ask(ctx context.Context, p probe) (a reply) {
-	w := p.watch
-	limited, cancel := context.WithTimeout(context.WithValue(ctx, replyKey{}, &a), p.timeout())
-	defer cancel()
+	limited, cancel := context.WithCancelCause(context.WithValue(ctx, replyKey{}, &a))
+	defer cancel(nil)
+	expire := func() { cancel(context.DeadlineExceeded) }
+	limit := r.lag.after(p.timeout(), expire)
+	began, lag := time.Now(), r.lag.total()
 
-	began := time.Now()
-	switch {
-	case w.witness != nil && r.witnessFunc != nil:
-		a.err = r.witnessFunc(limited, *w.witness)
-	case w.witness != nil:
-		a.err = r.dialer.probeWitness(limited, *w.witness)
-	case r.checkFunc != nil:
-		a.err = r.checkFunc(limited, w.target.Addr)
-	case p.kind == connectOnly:
-		a.err = r.dialer.connectTo(w.check.Port)(limited, w.target.Addr)
-	default:
-		a.err = w.check.run(limited, w.target.Addr)
+	// A page has its own time, which begins with the connection.
+	beginRequest := func() bool {
+		next := &request{probe: p, at: r.now(), lag: r.lag.total(), cancel: cancel}
+		if !p.asks || !p.watch.pages.running.CompareAndSwap(nil, next) {
+			return false
+		}
+
+		limit.stop()
+		limit = r.lag.after(p.watch.check.patience(), expire)
+		began, lag = time.Now(), next.lag
+		a.request = next
+		return true
 	}
-	a.took, a.cancelled = time.Since(began), ctx.Err() != nil
+	if p.watch.pages != nil {
+		a.mayAsk = beginRequest
+	}
+
+	a.err = r.send(limited, p)
+	limit.stop()
+	a.took = time.Since(began)
+	if missed := r.lag.total() - lag; missed >= lagTick {
+		a.took = max(a.took-missed, 0)
+	}
+
+	a.cancelled = ctx.Err() != nil || errors.Is(context.Cause(limited), context.Canceled)
+	if a.onlyConnected {
+		a.err = nil
+	} else if errors.Is(a.err, context.Canceled) {
+		a.err = context.DeadlineExceeded
+	}
 	return a
 }
 
-// end passes a reply to the scheduler. It marks the reply as late or cancelled if this node lagged during the probe.
+// send makes a probe, and returns why it has failed.
+func (r *runner) send(ctx context.Context, p probe) error {
+	switch w := p.watch; {
+	case w.witness != nil && r.witnessFunc != nil:
+		return r.witnessFunc(ctx, *w.witness)
+	case w.guest() != nil:
+		return r.dialer.askWitness(ctx, *w.witness, w.guest().zone)
+	case w.witness != nil:
+		return r.dialer.probeWitness(ctx, *w.witness)
+	case r.checkFunc != nil:
+		return r.checkFunc(ctx, w.target.Addr)
+	case p.kind == connectOnly:
+		return r.dialer.connectTo(w.check.Port)(ctx, w.target.Addr)
+	default:
+		return w.check.run(ctx, w.target.Addr)
+	}
+}
+
+// end passes a reply to the scheduler. It marks the reply as late if this node lagged during the probe.
 func (r *runner) end(e ended) {
-	late := r.lag.total() - e.lag
-	e.cancelled, e.late = e.cancelled || late > maxLag, late > e.watch.check.Timeout/5
+	e.late = r.lag.total()-e.lag > e.watch.check.limit()/5
 	if e.validity != nil {
 		e.watch.validity.Store(e.validity)
 	}

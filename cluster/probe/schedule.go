@@ -43,6 +43,7 @@ type scheduler struct {
 	samples    map[hostPort]sample          // of crowded addresses
 	ownerLists map[steering.TargetID]string // Prober.shared at the last call of adopt
 	witnesses  []*watch
+	turnOf     func(steering.Target) Turn // Prober.turn at the last call of adopt
 	faults     faultLog
 	votesLog   voteLog
 }
@@ -54,6 +55,7 @@ type host struct {
 	line     queue         // probes that wait for the address
 	turn     slot          // in a queue while the line is not empty
 	reserved time.Duration // time of the line's next turn; 0: it has none
+	pages    [2]pageQueue  // of heavy pages, and of those that hang
 	checks   int
 	rate     float64 // regular probes a second that its checks ask for
 }
@@ -105,12 +107,13 @@ func (s *scheduler) adopt(now time.Time) {
 	s.mu.Lock()
 	watches, owners := s.watches, s.owners
 	s.ownerLists = s.shared
+	s.turnOf = s.turn
 	s.mu.Unlock()
 
 	replaced := map[netip.AddrPort]*watch{}
 	for id, w := range s.scheduled {
 		if watches[id] != w || w.lane.owner != owners[id] {
-			s.remove(w)
+			s.remove(w, now)
 		}
 		if watches[id] == nil && w.opensPort() {
 			replaced[w.addrPort()] = w
@@ -122,7 +125,7 @@ func (s *scheduler) adopt(now time.Time) {
 
 	for id, w := range watches {
 		if old := replaced[w.addrPort()]; old != nil && old.heir == nil && w.opensPort() && s.scheduled[id] == nil &&
-			old.lane.owner == owners[id] && old.check.Timeout == w.check.Timeout {
+			old.lane.owner == owners[id] && old.check.limit() == w.check.limit() {
 			w.succeed(old)
 		}
 		if s.scheduled[id] != w || w.gone {
@@ -141,7 +144,7 @@ func (s *scheduler) adopt(now time.Time) {
 	s.reportCrowded()
 }
 
-func (s *scheduler) remove(w *watch) {
+func (s *scheduler) remove(w *watch, now time.Time) {
 	w.gone = true
 	s.setFaults(w, 0, nil)
 	w.regular.leave()
@@ -149,12 +152,22 @@ func (s *scheduler) remove(w *watch) {
 	if !w.isService() {
 		w.loss.extra.leave()
 	}
+	if w.pages != nil {
+		w.pages.look.leave()
+		w.pages.abandon()
+		s.leaveQueue(w, now)
+	}
 }
 
 // add schedules the first probe of a watch. A service gets its first probe soon, even if its interval is long.
 func (s *scheduler) add(w *watch, watches int, now time.Time) {
 	w.gone = false
 	w.regular, w.recheck = slot{watch: w, kind: regular}, slot{watch: w, kind: recheck}
+
+	if w.pages != nil {
+		w.pages.look = slot{watch: w, kind: look}
+		w.pages.queue = nil
+	}
 
 	within := w.check.Interval
 	if w.isService() {
@@ -265,6 +278,11 @@ func (s *scheduler) take(now time.Time) (probe, bool) {
 			return probe{}, false
 		}
 
+		if due.kind == look {
+			due.leave()
+			s.lookAtRequest(due.watch, now)
+			continue
+		}
 		if due = s.passHost(due, now); due != nil {
 			if p, ok := s.start(due, now); ok {
 				return p, true
@@ -318,17 +336,25 @@ func (h *host) reserve(now time.Duration) time.Duration {
 // are running. This does not delay a down vote, which needs only Check.Fall failures.
 func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 	w := due.watch
+	hasRoom := due.kind != regular || w.inFlight < w.check.Fall
+	ok = hasRoom && w.guest().mayAsk(due.kind, w.history, now)
+	if ok {
+		p = w.start(due.kind, now)
+		s.budget.spend(w, now.Sub(s.began))
+		s.lanes.charge(w)
+	}
+
 	if due.kind == regular {
 		if clock := s.clock(w.lane, due.rank, now); w.next <= clock {
 			w.next = nextStart(w.next, clock, w.check.Interval)
 		}
+		if w.check.sparse {
+			s.takeTurn(w, now)
+		}
 		s.scheduleRegular(w, w.next)
 	}
-
-	if ok = due.kind != regular || w.inFlight < w.check.Fall; ok {
-		p = w.start(due.kind, now)
-		s.budget.spend(w, now.Sub(s.began))
-		s.lanes.charge(w)
+	if w.pages != nil {
+		s.scheduleLook(w, firstLook, now)
 	}
 	s.reschedule(w, now)
 	return p, ok

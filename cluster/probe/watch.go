@@ -32,7 +32,8 @@ const (
 	recheck                      // right after a failure
 	extra                        // measures loss after a failure, or on a doubtful target; does not count for the vote
 	connectOnly                  // only connects to a web server, to show whether this node's line loses packets
-	patient                      // waits up to longestWait for a web server that connects, but sends no page in time
+	patient                      // of a named check: waits up to longestWait for a page that is not sent in time
+	look                         // no probe: see lookAtRequest
 )
 
 // watch is the state of one target or witness. Only the scheduler changes it. The scheduler takes the Prober's lock to
@@ -48,16 +49,17 @@ type watch struct {
 	lane    *lane      // the lane of its owner
 	host    *host      // nil: the address has no services
 	loss    *lossWatch // nil for a service
+	pages   *pageWatch // nil unless check.waits is set
 	heir    *watch     // see succeed
 
 	regular, recheck slot
 	next             time.Duration // when the next regular probe is due
 	lastRecheck      time.Time
 	lastFullRecheck  time.Time // start of the last recheck that made the full check
-	realFailure      failure   // the last failure that fast rechecks cannot have caused
 	limited          time.Time // when the server last seemed to limit the rate of probes
 	inFlight         int       // running probes that count for the vote
 	localFaults      int       // consecutive probes that failed because of this node
+	realStatus       uint16    // of the last failure that fast rechecks cannot have caused
 	asked            int8      // rechecks that failing targets have asked for, see probeOtherHosts
 	answered         bool      // the target has answered at least once
 	behindNAT        bool      // the address is this host's public address, behind NAT
@@ -79,6 +81,7 @@ type watch struct {
 // lossWatch measures the loss of an uplink or witness.
 type lossWatch struct {
 	lossCounter
+	guest       *guest // nil unless it is a witness with a zone
 	extra       slot
 	measuring   int       // running extra probes
 	lastAttempt time.Time // start of the last regular or extra probe
@@ -91,6 +94,7 @@ type probe struct {
 	lane  *lane
 	order uint64 // its number in the history
 	kind  probeKind
+	asks  bool // for the page, if the check waits for pages
 	at    time.Time
 	lag   time.Duration // the total of the lag meter at its start
 }
@@ -101,7 +105,7 @@ func (p probe) timeout() time.Duration {
 	if p.kind == patient {
 		return longestWait
 	}
-	return p.watch.check.Timeout
+	return p.watch.check.limit()
 }
 
 // finishedProbe is the evaluated result of a probe. If a fault of this node prevented the probe, localFault is that
@@ -112,6 +116,18 @@ type finishedProbe struct {
 }
 
 func (w *watch) isService() bool { return w.loss == nil }
+
+func (w *watch) guest() *guest {
+	if w.isService() {
+		return nil
+	}
+	return w.loss.guest
+}
+
+// mayShowLine reports whether the silence of a target may be the fault of this node's line.
+func (w *watch) mayShowLine() bool {
+	return w.witness == nil && !w.own && (w.pages == nil || w.pages.lineLoss)
+}
 
 // opensPort reports whether w watches a service over TCP.
 func (w *watch) opensPort() bool {
@@ -139,8 +155,12 @@ func (w *watch) succeed(old *watch) {
 func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 	h, every := w.history, recheckEvery
 	needed := h.needsRecheck() && w.inFlight < h.failuresToFall()-1
-	switch {
-	case now.Sub(w.limited) < limitWindow:
+	switch g := w.pages; {
+	case g != nil && g.due:
+		every, needed = recheckURLEvery, true
+	case g != nil && g.prompts > 0:
+		every, needed = promptEvery, true
+	case now.Sub(w.limited) < limitWindow && !g.hasLineLoss(), g.isOccupied(), !w.guest().mayAsk(recheck, h, now):
 		needed = false
 	case h.mayBeLate():
 		every, needed = longestWait, true
@@ -151,6 +171,11 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 		every, needed = measureEvery, w.inFlight < 2*maxExtra // lost probes run longer, and must not hide a burst
 	case w.asked > 0:
 		needed = w.inFlight < h.failuresToFall()-1
+	case w.check.sparse && g.hasLineLoss() && h.isUnsettled():
+		every, needed = w.check.Interval/briskProbes, w.inFlight < maxExtra
+		if w.measures(now) {
+			every = watchEvery / 3
+		}
 	default:
 		if every, needed = watchEvery, w.measures(now) && w.inFlight < maxExtra; h.lastLoss == timeout {
 			every /= 3 // each such loss takes seconds to show
@@ -170,7 +195,8 @@ const (
 )
 
 func (w *watch) measures(now time.Time) bool {
-	return w.history.measures() && now.Sub(w.limited) > limitedFor
+	bearsMore := now.Sub(w.limited) > limitedFor && !w.pages.isBurdened()
+	return w.history.measures() && (bearsMore || w.pages.hasLineLoss())
 }
 
 // isLimited reports whether a failure is a rate limit that fast rechecks have caused. Servers signal a rate limit with
@@ -183,8 +209,8 @@ func (w *watch) isLimited(f failure, now time.Time) bool {
 		http.StatusServiceUnavailable: time.Second,
 	}[f.status]
 
-	if f == w.realFailure || now.Sub(w.lastFullRecheck) >= within {
-		w.realFailure = f
+	if f.status == w.realStatus || now.Sub(w.lastFullRecheck) >= within {
+		w.realStatus = f.status
 		return false
 	}
 
@@ -208,21 +234,16 @@ func (w *watch) nextExtra(now time.Time, isDoubtful func(steering.TargetID) bool
 // start registers a probe.
 func (w *watch) start(kind probeKind, now time.Time) probe {
 	p := probe{watch: w, lane: w.lane, kind: kind, at: now}
-	if kind == recheck {
-		w.lastRecheck = now
-		fast := w.measures(now) && w.history.score.again
-
-		switch {
-		case w.history.mayBeLate():
-			p.kind = patient
-		case w.asked > 0 && w.check.isWeb() && w.isService() && !fast && !w.history.needsRecheck():
-			p.kind = connectOnly
-		default:
-			w.lastFullRecheck = now
-		}
-		w.asked = max(w.asked-1, 0)
-	} else if !w.isService() {
+	switch {
+	case kind == recheck:
+		p.kind, p.asks = w.startRecheck(now)
+	case w.pages != nil:
+		p.asks = w.asksForPage(regular, now)
+	case !w.isService():
 		w.loss.lastAttempt = now
+	}
+	if g := w.guest(); g != nil {
+		g.count(now)
 	}
 
 	switch p.kind {
@@ -234,16 +255,83 @@ func (w *watch) start(kind probeKind, now time.Time) probe {
 	}
 
 	w.inFlight++
-	p.order = w.history.start(kind == recheck, now)
+	p.order = w.history.start(p.kind == recheck, now)
 	return p
+}
+
+// startRecheck returns the kind of probe that a recheck makes, and whether it asks for a page.
+func (w *watch) startRecheck(now time.Time) (_ probeKind, asks bool) {
+	g, h := w.pages, w.history
+	isForOthers := w.asked > 0 && !h.needsRecheck() && (!w.measures(now) || !h.score.again)
+	w.lastRecheck = now
+	w.asked = max(w.asked-1, 0)
+
+	switch {
+	case g != nil && g.due: // it stands for a regular probe
+		g.due = false
+		return regular, w.asksForPage(extra, now)
+	case g != nil && g.prompts > 0:
+		g.prompts--
+		return recheck, false
+	case h.mayBeLate():
+		return patient, false
+	case isForOthers && w.check.isWeb() && w.isService():
+		return connectOnly, false
+	case g != nil && !w.asksForPage(recheck, now):
+		return recheck, false
+	}
+
+	w.lastFullRecheck = now
+	return recheck, true
 }
 
 // finish counts the reply to a probe, and schedules the probes that the result calls for.
 func (s *scheduler) finish(p probe, a reply, now time.Time) {
+	if a.request != nil {
+		p.watch.pages.endRequest()
+	}
 	for ; p.watch.heir != nil; p.watch = p.watch.heir {
 		a.cancelled = a.cancelled || a.err == nil || a.phase != connecting // then the result depends on the check
 	}
 
+	w := p.watch
+	if a.request != nil && a.request.detached {
+		w.inFlight++
+		p.order = w.history.start(p.kind == recheck, p.at)
+	}
+	e := s.evaluate(p, a, now)
+	s.budget.release(e.localFault)
+	p.lane.running--
+
+	if e.result.outcome != void && !a.late && !a.onlyConnected && p.kind < connectOnly {
+		w.countTime(a)
+	}
+	if !w.isService() && e.result.outcome != void {
+		s.countAttempt(p, e.result.outcome == failed, now)
+	}
+
+	switch p.kind {
+	case extra:
+		w.loss.measuring--
+	case connectOnly:
+		w.history.countConnectOnly(e.result, now)
+		if w.pages != nil && w.history.lastLoss == packetsLost {
+			w.pages.lineLoss = true
+		}
+		s.publishHistory(w, now)
+	case patient:
+		w.history.lateAfter = 0
+		if a.err == nil && a.took > w.check.Timeout {
+			w.history.lateAfter = w.check.Timeout
+		}
+	default:
+		s.countForVote(p, a, e, now)
+	}
+	s.reschedule(w, now)
+}
+
+// evaluate returns the result of a probe, and takes note of an answer.
+func (s *scheduler) evaluate(p probe, a reply, now time.Time) finishedProbe {
 	w, limit := p.watch, p.watch.check.Slow
 	if w.witness != nil {
 		limit = 0 // witnesses are never slow
@@ -252,57 +340,61 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 	a.cancelled = a.cancelled || w.gone
 	e := conclude(p.order, a, w.target.Addr, limit)
 
-	silent := e.result.failure.cause.Silent()
-	switch {
-	case e.result.outcome == void:
-	case e.result.outcome == failed && silent && w.behindNAT && !w.answered:
-		// Many NAT routers do not let a host reach its own public address.
-		e = finishedProbe{result{order: p.order, outcome: void}, noRoute{w.target.Addr}}
-	case e.result.outcome == failed && silent:
-	default:
-		if w.answered = true; !w.own && !w.near {
-			if s.reached.Store(&p.at); w.vote.Silent() {
-				s.regained.Store(&p.at)
-			}
-		}
-		if e.result.outcome == failed && w.isLimited(e.result.failure, now) {
-			e.result.outcome = void
+	silent := e.result.outcome == failed && e.result.failure.cause.Silent()
+	if silent && w.behindNAT && !w.answered { // many NAT routers do not let a host reach its own public address
+		return finishedProbe{result{order: p.order, outcome: void}, noRoute{w.target.Addr}}
+	}
+	if silent || e.result.outcome == void {
+		return e
+	}
+
+	w.answered = true
+	hangs := a.onlyConnected && !w.pages.lineLoss && w.vote.Silent() // then a connection is no news
+	if !w.own && !w.near && !hangs {
+		s.reached.Store(&p.at)
+		if w.vote.Silent() {
+			s.regained.Store(&p.at)
 		}
 	}
 
-	s.budget.release(e.localFault)
-	p.lane.running--
-	if e.result.outcome != void && !a.late && p.kind < connectOnly {
-		w.countTime(a)
+	if e.result.outcome == failed && w.isLimited(e.result.failure, now) {
+		e.result.outcome = void
+	}
+	if e.result.failure.cause == steering.CauseRateLimit && w.pages != nil {
+		w.limited, w.pages.limited = now, now
+	}
+	return e
+}
+
+// countForVote counts the result of a regular probe or a recheck.
+func (s *scheduler) countForVote(p probe, a reply, e finishedProbe, now time.Time) {
+	w, times := p.watch, 1
+	w.inFlight--
+	if w.pages == nil {
+		canWait := w.check.isWeb() && w.isService() && w.check.Timeout < longestWait
+		w.history.hangs = canWait && e.result.phase == connected && e.result.failure == timeout
+	} else {
+		e.result, times = w.weighPage(a, e.result)
+		if p.asks && !a.onlyConnected {
+			s.leaveQueue(w, now)
+		}
+		s.scheduleLook(w, firstLook, now)
 	}
 
-	if !w.isService() && e.result.outcome != void {
-		s.countAttempt(p, e.result.outcome == failed, now)
-	}
-
-	switch {
-	case p.kind == extra:
-		w.loss.measuring--
-	case p.kind == connectOnly:
-		if w.history.countConnectOnly(e.result, now); w.voted {
-			s.publish(w, w.history.vote, now)
-		}
-	case p.kind == patient:
-		if w.history.late = (failure{}); a.err == nil && a.took > w.check.Timeout {
-			w.history.late = slowerThan(w.check.Timeout)
-		}
-	default:
-		w.inFlight--
-		w.history.hangs = a.phase != connecting && e.result.failure == timeout &&
-			w.check.isWeb() && w.isService() && w.check.Timeout < longestWait
+	if !a.onlyConnected {
 		w.history.followOutage(p, e.result)
 		s.sampleResult(p, e.result, now)
-		s.updateVote(w, e, now)
-		if p.kind == regular && w.opensPort() && !w.own && w.vote.State == steering.VoteUp && s.isDoubtful(w.target.ID) {
-			w.asked = max(w.asked, 2*maxExtra)
-		}
 	}
-	s.reschedule(w, now)
+	for range times - 1 {
+		w.history.finish(e.result, now)
+		e.result.order = w.history.start(true, p.at)
+	}
+	s.updateVote(w, e, now)
+
+	isUp := w.vote.State == steering.VoteUp
+	if p.kind == regular && w.opensPort() && !w.own && isUp && s.isDoubtful(w.target.ID) {
+		w.asked = max(w.asked, 2*maxExtra)
+	}
 }
 
 // countTime adds the duration of a probe to a moving average. A failure resets the average.
@@ -339,20 +431,22 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 		s.discardBlindVotes(w, now)
 	}
 
-	switch {
-	case w.localFaults >= w.check.Fall:
-		s.dropVote(w)
-	case h.voted:
-		if w.vote.State == steering.VoteLossy && h.vote.State == steering.VoteUp {
-			s.endSharedLoss(w, now)
-		}
-		s.publish(w, h.vote, now)
+	wasLossy := w.vote.State == steering.VoteLossy && w.vote.Cause != steering.CauseSlow
+	if wasLossy && h.voted && h.vote.State == steering.VoteUp {
+		s.endSharedLoss(w, now)
 	}
+	s.publishHistory(w, now)
 
 	began := !doubted && h.needsRecheck()
 	measuring := h.measures() && !h.down() && h.lastLoss.cause.Silent()
-	if (began || measuring && w.asked == 0 && e.result.outcome != passed) && w.witness == nil {
+	lost := e.result.outcome != passed && e.result.outcome != void
+	if (began || (measuring && w.asked == 0 && lost)) && w.witness == nil {
 		s.probeOtherHosts(w, measuring, now)
+	}
+
+	isUndecided := lost && e.result.failure.cause.Silent() && h.vote.State == steering.VoteUp
+	if isUndecided && (w.mayShowLine() || (w.guest() != nil && now.Before(w.guest().alertUntil))) {
+		s.alertWitnesses(now)
 	}
 }
 
@@ -369,7 +463,7 @@ func (s *scheduler) endSharedLoss(ended *watch, now time.Time) {
 		if w.voted && w.check == ended.check && h.vote.State == steering.VoteLossy && h.vote.Cause == 0 && together {
 			h.score.points = 0
 			h.updateVote(steering.VoteUp, now)
-			s.publish(w, h.vote, now)
+			s.publishHistory(w, now)
 		}
 	}
 }

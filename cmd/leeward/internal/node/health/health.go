@@ -34,6 +34,7 @@ type Monitor struct {
 	running  atomic.Pointer[probe.Prober]   // the prober that was started last
 	closed   atomic.Pointer[[]dnsPort]      // see WatchPorts
 
+	turns     atomic.Pointer[turnTable]
 	witnesses atomic.Pointer[[]steering.Witness]
 	probesOf  atomic.Pointer[map[steering.TargetID][]steering.Target] // by host
 
@@ -52,6 +53,7 @@ type Monitor struct {
 	recalled recalled
 	own      []netip.Addr // of this host
 	contact  contact
+	prompter prompter
 	traffic  traffic
 	hasHeard bool          // another node, since the start
 	onlyNear bool          // see watchContact

@@ -43,7 +43,7 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 	sites[1] ^= m.hosts.version
 
 	members := m.cluster.Members()
-	verdicts := steering.Judge(in.Network, steering.Facts{
+	facts := steering.Facts{
 		Self:      m.self,
 		Sheets:    m.cluster.Sheets(),
 		Addresses: m.addresses(members),
@@ -62,11 +62,14 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 		Ramp:      rules.Ramp,
 		Now:       m.cluster.Time().UTC(),
 		Asked:     m.contact.askedOver,
-	})
+	}
+	verdicts := steering.Judge(in.Network, facts)
 	m.cluster.SetDigests(in.Digest, verdicts.Digest())
 	m.logChanges(before, verdicts)
 	m.verdicts.Store(verdicts)
 	m.meter.Load().Agree(verdicts)
+	facts.Before = verdicts
+	m.shareWork(&facts)
 
 	view.Network, view.Map, view.Lacks, view.Verdicts = in.Network, clients, lacks, verdicts
 	view.TTL, view.Preempt = rules.TTL, rules.Preempt
@@ -165,6 +168,7 @@ func (m *Monitor) assign(services []steering.Service, hosts *dnsserver.Hosts, al
 		Near:      m.nearAddresses(),
 		Owners:    m.hosts.withProbes(m.owners),
 		Doubtful:  func(id steering.TargetID) bool { return m.Verdicts().IsDoubtful(id) },
+		Turn:      func(t steering.Target) probe.Turn { return m.turns.Load().turnOf(t) },
 		Blind: func(votes []steering.Vote) bool {
 			return len(network.Colos()) > 0 && network.CutOff(m.self.Colo, votes)
 		},

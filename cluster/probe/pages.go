@@ -1,0 +1,371 @@
+package probe
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"leeward/steering"
+)
+
+// A request takes a worker of a web server, and a connection does not. So a probe of a URL check first connects, and
+// asks for the page only if no other request of that check is running. It then waits for the page as a visitor would.
+// The other probes end with the connection. They still show a closed port, a dead host and a loss of packets.
+
+const (
+	connectLimit  = 2 * time.Second
+	leastPatience = 10 * time.Second       // see check.patience
+	grace         = 2 * time.Second        // after the timeout, until a page is overdue
+	heavyPage     = 2 * time.Second        // pages that take longer wait for each other, see pageQueue
+	firstLook     = time.Second            // when the scheduler first looks at a running request
+	lookEvery     = 250 * time.Millisecond // and how often after that
+	limitMemory   = 10 * time.Minute       // for how long status 429 makes requests rarer
+)
+
+// Each late page adds lateWeight to a score, and each other page takes one off. So a server becomes slow if more than a
+// quarter of its pages are late, and after three in a row. It is slow until the score is 0.
+const (
+	lateWeight = 3
+	slowScore  = 3 * lateWeight
+)
+
+// errOnlyConnect ends a probe that has connected, and must not ask for the page.
+var errOnlyConnect = errors.New("the probe only connects")
+
+// request is a request that a server is working on.
+type request struct {
+	probe    probe
+	at       time.Time     // when the server accepted the connection
+	lag      time.Duration // the total of the lag meter at that time
+	cancel   context.CancelCauseFunc
+	detached bool // it has left its place in the history, so that later results count without it
+	sampled  bool // it has counted for the sample of its port
+}
+
+// pageLoad says for how long the last request has kept a worker.
+type pageLoad uint8
+
+const (
+	light pageLoad = iota
+	heavy          // for heavyPage or longer
+	hung           // until the probe gave up
+)
+
+// pageWatch is the part of a watch that only URL checks of web servers have. A probe sets the field running, and the
+// scheduler does everything else.
+type pageWatch struct {
+	running atomic.Pointer[request]
+	look    slot
+	queue   *pageQueue // in which it waits; nil: none
+
+	lastAsked time.Time // start of the last request
+	limited   time.Time // when the server last said 429
+	myTurn    bool      // the next regular probe asks for the page, see Turn
+	due       bool      // a request is due before the next regular probe
+	prompts   int       // connections that are due, see Prober.Prompt
+
+	works       bool // the last page has passed the check
+	lineLoss    bool // the last lost probe was lost on the way: it had trouble to connect
+	unconnected int  // consecutive probes that could not connect
+	load        pageLoad
+
+	took      time.Duration // by the last page that has passed
+	lateScore int
+	slow      bool
+	givenUp   time.Duration // total time of the last requests, if none of them was answered
+	waited    time.Duration // the same, with the running request
+}
+
+// hasLineLoss reports whether connections are enough to follow the trouble of a watch. g may be nil.
+func (g *pageWatch) hasLineLoss() bool { return g != nil && g.lineLoss && g.works }
+
+// isOccupied reports whether a recheck would need the page, while another request is running. g may be nil.
+func (g *pageWatch) isOccupied() bool { return g != nil && !g.lineLoss && g.running.Load() != nil }
+
+// isBurdened reports whether more probes would be more requests to a server that is slow already. g may be nil.
+func (g *pageWatch) isBurdened() bool { return g != nil && g.load != light && !g.hasLineLoss() }
+
+// endRequest lets the next probe ask.
+func (g *pageWatch) endRequest() {
+	g.lastAsked = g.running.Swap(nil).at
+	g.waited = g.givenUp
+}
+
+// abandon ends the running request, without a result.
+func (g *pageWatch) abandon() {
+	if r := g.running.Load(); r != nil {
+		r.cancel(context.Canceled)
+	}
+}
+
+// countPage takes note of a page that has passed the check.
+func (g *pageWatch) countPage(took, timeout time.Duration) {
+	g.took = took
+	if took > timeout {
+		g.lateScore = min(g.lateScore+lateWeight, slowScore)
+	} else {
+		g.lateScore = max(g.lateScore-1, 0)
+	}
+	g.slow = g.lateScore == slowScore || (g.slow && g.lateScore > 0)
+}
+
+// asksForPage reports whether a probe that starts now goes on after it has connected. The first matching row applies:
+//
+//	probe                                                     asks
+//	comes too soon for a server that has said 429             no
+//	is a recheck after a lost packet                          no
+//	is regular, in the turn of another node, and all is well  no
+//	any other                                                 yes, unless it must wait in a pageQueue
+func (w *watch) asksForPage(kind probeKind, now time.Time) bool {
+	g := w.pages
+	isWell := g.works && !w.history.down()
+	switch {
+	case now.Sub(g.lastAsked) < w.pauseForLimit(now):
+		return false
+	case kind == recheck && g.hasLineLoss():
+		return false
+	case kind == regular && !g.myTurn && (isWell || g.load != light):
+		return false
+	case g.load == light:
+		return true
+	}
+
+	if g.queue == nil {
+		g.queue = &w.host.pages[g.load-heavy]
+		*g.queue = append(*g.queue, w)
+	}
+	return (*g.queue)[0] == w
+}
+
+// pauseForLimit returns the shortest time between two requests. After status 429, every second regular probe asks, and
+// every fourth while the server says nothing else. Another failure is confirmed without a pause.
+func (w *watch) pauseForLimit(now time.Time) time.Duration {
+	h, interval := w.history, w.check.Interval
+	switch {
+	case now.Sub(w.pages.limited) > limitMemory:
+		return 0
+	case h.failures > 0 && h.lastLoss.cause != steering.CauseRateLimit && !h.down():
+		return 0
+	case h.failures >= w.check.Fall:
+		return 4*interval - interval/2
+	}
+	return 2*interval - interval/2
+}
+
+// pageQueue has the checks of one owner whose pages are slow at one address. Only the first may ask, so many names do
+// not take many workers. Checks that hang have a queue of their own, because they would keep the others waiting.
+type pageQueue []*watch
+
+// leaveQueue lets the next check ask.
+func (s *scheduler) leaveQueue(w *watch, now time.Time) {
+	q := w.pages.queue
+	if q == nil {
+		return
+	}
+
+	at := slices.Index(*q, w)
+	*q = slices.Delete(*q, at, at+1)
+	w.pages.queue = nil
+	if at == 0 && len(*q) > 0 {
+		(*q)[0].pages.due = true
+		s.reschedule((*q)[0], now)
+	}
+}
+
+// dissolve lets all checks of a queue ask once. Otherwise a slow server that begins to hang would be found name by name.
+func (q *pageQueue) dissolve() {
+	for _, w := range *q {
+		w.pages.queue = nil
+		w.pages.load = light
+	}
+	*q = nil
+}
+
+// lookAtRequest lets a request count while it still runs.
+func (s *scheduler) lookAtRequest(w *watch, now time.Time) {
+	g := w.pages
+	r := g.running.Load()
+	if r == nil {
+		s.scheduleLook(w, firstLook, now)
+		return
+	}
+
+	waited := now.Sub(r.at) - (s.lag.total() - r.lag)
+	g.waited = g.givenUp + waited
+	if !r.detached {
+		r.detached = true
+		w.inFlight--
+		s.updateVote(w, finishedProbe{result: result{order: r.probe.order, outcome: void}}, now)
+	}
+	if waited > w.check.Timeout && !r.sampled {
+		r.sampled = true
+		s.sampleResult(r.probe, result{outcome: failed, failure: overdue}, now)
+	}
+
+	s.publishHistory(w, now)
+	s.scheduleLook(w, lookEvery, now)
+	s.reschedule(w, now)
+}
+
+// scheduleLook makes sure that the scheduler looks at a watch while its probes run.
+func (s *scheduler) scheduleLook(w *watch, after time.Duration, now time.Time) {
+	g := w.pages
+	if w.gone || (w.inFlight == 0 && g.running.Load() == nil) {
+		g.look.leave()
+	} else if g.look.in == nil {
+		s.network.put(&g.look, now.Sub(s.began)+after)
+	}
+}
+
+// weighPage takes note of a result, and returns what it means for the history, and how often it counts:
+//
+//	probe                                                  counts as
+//	has only connected, and packets have been lost lately  its result, if the last page has passed
+//	has only connected                                     nothing
+//	has given up, for the first time, on a lossy line      one timeout
+//	has given up                                           enough failures for a down vote
+//	any other                                              its result
+func (w *watch) weighPage(a reply, r result) (_ result, times int) {
+	g := w.pages
+	wasLosing := w.losesPackets()
+	if r.outcome == void {
+		return r, 1
+	}
+	if r.outcome == failed && r.phase == connecting {
+		w.countUnconnected(r.failure)
+		return r, 1
+	}
+
+	g.unconnected, g.prompts = 0, 0
+	if a.onlyConnected {
+		g.lineLoss = g.lineLoss || (r.outcome == delayed && g.works)
+		if !g.hasLineLoss() {
+			r.outcome = void
+		}
+		return r, 1
+	}
+
+	if r.failure == timeout {
+		return w.countGivenUp(r, a.took, wasLosing)
+	}
+	w.countAnswer(r, a.took)
+	return r, 1
+}
+
+// countUnconnected takes note of a probe that could not connect.
+func (w *watch) countUnconnected(f failure) {
+	g := w.pages
+	g.lineLoss = f.cause.Silent()
+	g.unconnected++
+	if g.unconnected < w.history.failuresToFall() {
+		return
+	}
+
+	// The server is gone, and its requests with it.
+	g.abandon()
+	g.works = false
+	g.load = light
+	g.givenUp, g.waited = 0, 0
+}
+
+// countGivenUp takes note of a request without an answer, and returns the same as weighPage.
+func (w *watch) countGivenUp(r result, took time.Duration, onLossyLine bool) (_ result, times int) {
+	g := w.pages
+	isFirst := g.givenUp == 0
+	g.givenUp += took
+	g.waited = g.givenUp
+	if isFirst && onLossyLine {
+		return r, 1
+	}
+
+	if g.load == heavy && g.queue != nil {
+		g.queue.dissolve()
+	}
+	g.works, g.lineLoss = false, false
+	g.load = hung
+	if isFirst {
+		r.failure = overdue
+	}
+	return r, w.history.failuresToFall()
+}
+
+// countAnswer takes note of a request that the server has answered.
+func (w *watch) countAnswer(r result, took time.Duration) {
+	g := w.pages
+	g.givenUp, g.waited = 0, 0
+	g.works = r.outcome != failed
+	if r.outcome != passed {
+		g.lineLoss = r.outcome == delayed
+	}
+
+	g.load = light
+	if w.losesPackets() { // then the time is not that of the server
+		return
+	}
+	if took >= heavyPage {
+		g.load = heavy
+	}
+	if g.works {
+		g.countPage(took, w.check.Timeout)
+	}
+}
+
+// losesPackets reports whether the way to the server may be the reason for a late page.
+func (w *watch) losesPackets() bool {
+	h := w.history
+	isRecent := h.score.points > lossWeight && h.score.passes < passesAfterDown
+	return w.pages.lineLoss && w.pages.works && (h.failures > 0 || isRecent)
+}
+
+// voteWithTimes returns the vote of the history, corrected by the times of the pages. The first matching row applies:
+//
+//	pages                                             history      vote
+//	none, from a second request either                any          down: timeout
+//	the last has passed, but late                     down         lossy: slow
+//	often late, or the last was overdue               up           lossy: slow
+//	one is overdue, and no lost packet explains that  any          down: overdue, unless it is down for another cause
+//	one is half way to being overdue                  up           up, and may change soon
+//	any other                                         any          that of the history
+func (w *watch) voteWithTimes(now time.Time) (_ steering.Vote, voted bool) {
+	g, h, limit := w.pages, w.history, w.check.Timeout
+	v := h.vote
+	isUp := h.voted && v.State == steering.VoteUp
+	isSlow := g.slow || g.took > limit+grace
+	stillFails := h.down() && h.failures > 0
+
+	switch {
+	case g.waited > w.check.patience()+limit:
+		return w.overruled(steering.VoteDown, timeout, now), true
+	case h.down() && !stillFails && g.took > limit, isUp && isSlow:
+		return w.overruled(steering.VoteLossy, slowerThan(limit), now), true
+	case g.waited > limit+grace-lookEvery && !isSlow && !stillFails && !w.losesPackets():
+		return w.overruled(steering.VoteDown, overdue, now), true
+	case isUp && g.waited > (limit+grace)/2:
+		v.Turning = true
+	}
+
+	// The history does not know when the times last overruled it.
+	if w.voted && v.State != w.vote.State && !v.Since.After(w.vote.Since) {
+		h.vote.Since, h.vote.Rose = now.UTC().Truncate(time.Millisecond), false
+		v.Since, v.Rose = h.vote.Since, false
+	}
+	return v, h.voted
+}
+
+// overruled returns a vote that replaces that of the history.
+func (w *watch) overruled(state steering.VoteState, f failure, now time.Time) steering.Vote {
+	v := steering.Vote{Target: w.target.ID, State: state, Falls: w.history.vote.Falls}
+	f.putInto(&v)
+	if w.voted && w.vote.State == state {
+		v.Since, v.Doubt = w.vote.Since, w.vote.Doubt
+		return v
+	}
+
+	v.Since = now.UTC().Truncate(time.Millisecond)
+	if state == steering.VoteDown {
+		v.Doubt = w.pages.waited.Truncate(time.Millisecond)
+	}
+	return v
+}

@@ -1,0 +1,167 @@
+package health
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"leeward/cluster/probe"
+	"leeward/steering"
+)
+
+// At a long interval, nodes share the work on a web server. They take turns, and each probes at once when another finds
+// a failure, or when the heartbeat of the server's own node stops or returns.
+
+// turnTable has this node's place among those that probe each bucket. It is immutable.
+type turnTable struct {
+	buckets  [steering.Buckets]struct{ others, earlier uint16 } // nodes that probe it
+	ahead    time.Duration
+	verdicts *steering.Verdicts
+	hosts    map[netip.Addr][]netip.Addr // by each address of a node: all its addresses
+}
+
+// newTurnTable orders the nodes of each bucket by name. ahead is the cluster's time minus this host's.
+func newTurnTable(f *steering.Facts, roster *steering.Roster, ahead time.Duration) *turnTable {
+	t := &turnTable{ahead: ahead, verdicts: f.Before, hosts: map[netip.Addr][]netip.Addr{}}
+	for _, list := range f.Addresses {
+		for _, addr := range list {
+			t.hosts[addr] = list
+		}
+	}
+
+	for _, h := range f.Sheets {
+		if h.Age > f.Stale || h.Bulletin == nil || h.Sheet.Observer == f.Self.Name {
+			continue
+		}
+		for i, bucket := range &h.Bulletin.Buckets {
+			if !bucket.Probed || bucket.Digest != roster.Digest(uint8(i)) {
+				continue
+			}
+			t.buckets[i].others++
+			if h.Sheet.Observer < f.Self.Name {
+				t.buckets[i].earlier++
+			}
+		}
+	}
+	return t
+}
+
+// turnOf returns the turn of this node at a target. The addresses of one server take turns, too. t may be nil.
+func (t *turnTable) turnOf(target steering.Target) probe.Turn {
+	if t == nil || t.verdicts.OfService(target.ID) == nil { // each node has its own addresses of a host
+		return probe.Turn{}
+	}
+
+	nodes, server := t.buckets[target.ID.Bucket()], t.sameServer(target)
+	return probe.Turn{
+		Index: int(nodes.earlier)*len(server) + slices.Index(server, target.ID),
+		Of:    int(nodes.others+1) * len(server),
+		Ahead: t.ahead,
+	}
+}
+
+// sameServer returns a target, and those with the same check at the other addresses of its server.
+func (t *turnTable) sameServer(target steering.Target) (list []steering.TargetID) {
+	for _, addr := range t.hosts[target.Addr] {
+		if addr == target.Addr {
+			list = append(list, target.ID)
+			continue
+		}
+
+		services := t.verdicts.ServicesAt(steering.PlaceOfAddress(addr))
+		at := slices.IndexFunc(services, func(s *steering.Service) bool { return s.Check == target.Check })
+		if at >= 0 {
+			list = append(list, services[at].ID)
+		}
+	}
+
+	if list == nil {
+		return []steering.TargetID{target.ID}
+	}
+	return list
+}
+
+// prompter turns news from other nodes into probes. Each piece of news counts once.
+type prompter struct {
+	onTime map[string]bool // by node: its heartbeats arrive, and it hears others
+	causes map[observedTarget]steering.Cause
+}
+
+type observedTarget struct {
+	observer string
+	target   steering.TargetID
+}
+
+// promptFunc is probe.Prober.Prompt.
+type promptFunc func(id steering.TargetID, page bool)
+
+// followHeartbeats prompts the services on the host of each node whose heartbeat has stopped or returned.
+func (p *prompter) followHeartbeats(f *steering.Facts, prompt promptFunc) {
+	onTime := map[string]bool{}
+	for _, h := range f.Sheets {
+		onTime[h.Sheet.Observer] = h.Age <= lateBeat && !h.Sheet.IsDeaf()
+	}
+
+	for node, addresses := range f.Addresses {
+		if onTime[node] == p.onTime[node] || node == f.Self.Name {
+			continue
+		}
+
+		for _, addr := range addresses {
+			for _, s := range f.Before.ServicesAt(steering.PlaceOfAddress(addr)) {
+				prompt(s.ID, false)
+			}
+		}
+	}
+	p.onTime = onTime
+}
+
+// followVotes prompts the services at which a node has found a new failure.
+func (p *prompter) followVotes(self string, t *turnTable, prompt promptFunc) {
+	causes := map[observedTarget]steering.Cause{}
+	for i := range t.verdicts.Services {
+		s := &t.verdicts.Services[i]
+		if s.DownBefore(s.Seen.Add(-settleTime)) { // in a mass failure, these are many
+			continue
+		}
+
+		for _, c := range s.Votes {
+			key, cause := observedTarget{c.Observer, s.ID}, c.Vote.Cause
+			if !c.Fresh || !callsForProbe(cause) {
+				continue
+			}
+
+			causes[key] = cause
+			if p.causes[key] == cause {
+				continue
+			}
+			for _, id := range t.sameServer(s.Target) {
+				if id != s.ID || c.Observer != self {
+					prompt(id, !cause.Silent())
+				}
+			}
+		}
+	}
+	p.causes = causes
+}
+
+// callsForProbe reports whether a cause is a failure, and no sign that the server has too much to do.
+func callsForProbe(cause steering.Cause) bool {
+	overloaded := cause == steering.CauseSlow || cause == steering.CauseOverdue || cause == steering.CauseRateLimit
+	return cause != 0 && !overloaded
+}
+
+// shareWork updates the turns, and prompts probes. f.Before has the newest verdicts.
+func (m *Monitor) shareWork(f *steering.Facts) {
+	prompt := func(id steering.TargetID, page bool) {
+		m.prober.Prompt(id, page)
+		for _, ofHost := range (*m.probesOf.Load())[id] {
+			m.prober.Prompt(ofHost.ID, page)
+		}
+	}
+
+	turns := newTurnTable(f, m.votes.roster, m.behind)
+	m.turns.Store(turns)
+	m.prompter.followHeartbeats(f, prompt)
+	m.prompter.followVotes(m.self.Name, turns, prompt)
+}
