@@ -511,6 +511,9 @@ func (v *Verdicts) surveyOf(h *Heard, f *Facts) (both [families]survey) {
 			both[familyOf(w.Addr.Addr())].witnesses = append(both[familyOf(w.Addr.Addr())].witnesses, vote)
 		}
 	}
+	if vote, ok := findVote(h.Sheet.Votes, queriesID); ok {
+		both[ipv4].witnesses = append(both[ipv4].witnesses, vote)
+	}
 	return both
 }
 
@@ -694,6 +697,19 @@ func (f *few[T]) add(element T) {
 	if len(*f) < several && !slices.Contains(*f, element) {
 		*f = append(*f, element)
 	}
+}
+
+// queriesID is the target ID in a QueryVote. Earlier releases treat it as that of an unknown service.
+const queriesID = TargetID(0xa5ced4) | serviceBit
+
+// QueryVote returns the vote with which a node says that queries stopped arriving over IPv4 at some time, and whether
+// they have returned. It counts like a vote on a witness.
+func QueryVote(stopped time.Time, returned bool) Vote {
+	vote := Vote{Target: queriesID, State: VoteDown, Since: stopped, Turning: returned}
+	if !returned {
+		vote.Cause, vote.Detail = CauseTimeout, timedOut
+	}
+	return vote
 }
 
 // deafID is the target ID in a special vote. A node sends this vote when it hears no other node. Earlier releases treat

@@ -101,6 +101,9 @@ func inFamilies(n *Network, votes []Vote, fits func([]Vote) bool) (list []Vote) 
 
 	for f := range families {
 		of := util.Filter(votes, func(v Vote) bool {
+			if v.Target == queriesID {
+				return f == ipv4
+			}
 			t, known := n.Target(v.Target)
 			isIt := func(w Witness) bool { return w.ID == v.Target && familyOf(w.Addr.Addr()) == f }
 			return known && t.family() == f || slices.ContainsFunc(n.witnesses, isIt)

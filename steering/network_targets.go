@@ -161,7 +161,7 @@ func NewWitness(upstream string, addr netip.AddrPort) Witness {
 }
 
 func (n *Network) isWitness(id TargetID) bool {
-	return slices.ContainsFunc(n.witnesses, func(w Witness) bool { return w.ID == id })
+	return id == queriesID || slices.ContainsFunc(n.witnesses, func(w Witness) bool { return w.ID == id })
 }
 
 // endpoint is an address, a host or a whole source. A policy can name endpoints as well as colos.

@@ -17,8 +17,9 @@ const (
 	calmQueryEvery = time.Minute
 	alertTime      = 5 * time.Second
 
-	// All further queries come out of an allowance. This is enough to find one loss of packets, and its end.
-	mostQueries = 120
+	// All further queries come out of an allowance. The last of them only show that the trouble has ended.
+	mostQueries = 100
+	lastQueries = 30
 	refillEvery = 15 * time.Second
 )
 
@@ -33,22 +34,21 @@ type guest struct {
 // mayAsk reports whether a probe may start. g may be nil. The first matching row applies:
 //
 //	the last query was calmQueryEvery ago      yes, if it is regular
-//	the allowance is used up                   no
-//	alert, or a failure needs a recheck        yes
-//	the witness answers again                  yes, if it is regular
+//	the witness answers again                  yes, if it is regular, and the allowance is not used up
+//	alert, or a failure needs a recheck        yes, if more than lastQueries are left
 //	any other                                  no
 func (g *guest) mayAsk(kind probeKind, h *history, now time.Time) bool {
-	switch {
-	case g == nil, kind == regular && now.Sub(g.last) >= calmQueryEvery:
-		return true
-	case g.refilled.Sub(now) >= mostQueries*refillEvery:
-		return false
-	case now.Before(g.alertUntil), h.needsRecheck():
+	if g == nil || (kind == regular && now.Sub(g.last) >= calmQueryEvery) {
 		return true
 	}
 
+	left := mostQueries - max(g.refilled.Sub(now), 0)/refillEvery
 	isClean := h.voted && h.vote.State == steering.VoteUp && !h.vote.Turning
-	return kind == regular && !isClean && h.failures == 0 && len(h.probes) == 0
+	answersAgain := !isClean && h.failures == 0 && len(h.probes) == 0
+	if kind == regular && answersAgain {
+		return left > 0
+	}
+	return left > lastQueries && (now.Before(g.alertUntil) || h.needsRecheck())
 }
 
 // count takes note of a query.

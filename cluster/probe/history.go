@@ -65,8 +65,6 @@ type history struct {
 	passes       int       // number of consecutive successes of regular probes at the end of the results
 	lastLoss     failure
 	sameLosses   int           // number of consecutive losses with this failure
-	sporadic     bool          // the last run of failures was too short for an outage
-	hangs        bool          // the last probe of a web server connected, and then timed out
 	lateAfter    time.Duration // the timeout, if a patient probe has got the page after it; otherwise 0
 	failedFor    time.Duration // estimated total length of the outages in fallMemory
 	losses       window
@@ -78,6 +76,8 @@ type history struct {
 	// which that silence began.
 	silentSince time.Time
 
+	sporadic  bool // the last run of failures was too short for an outage
+	hangs     bool // the last probe of a web server connected, and then timed out
 	presumed  bool // the target is presumed down; only used while there is no vote
 	disputed  bool // the vote is down, but the verdict is not: past falls do not delay the rise
 	overruled bool // the vote was disputed when the target answered again, so no client has to return
@@ -142,6 +142,9 @@ func (h *history) finish(r result, now time.Time) (steering.Vote, bool) {
 			h.count(p, now)
 		}
 	}
+	if len(h.probes) == 0 {
+		h.probes = nil // there may be 250,000 histories
+	}
 
 	return h.vote, h.voted
 }
@@ -155,6 +158,11 @@ func (h *history) mayBeLate() bool { return h.down() && h.hangs }
 // isUnsettled reports whether recent losses still affect the vote, or soon may.
 func (h *history) isUnsettled() bool {
 	return h.vote.State == steering.VoteLossy || h.vote.Turning || h.measures()
+}
+
+// mayMend reports whether the loss of a lossy target may have ended.
+func (h *history) mayMend() bool {
+	return h.vote.State == steering.VoteLossy && h.score.passes >= passesAfterOutage
 }
 
 func (h *history) downFor(d time.Duration, now time.Time) bool {
@@ -254,6 +262,14 @@ func (h *history) count(p pendingProbe, now time.Time) {
 
 	if state, ok := h.nextState(now); ok {
 		h.updateVote(state, now)
+	}
+}
+
+// endLossEarly ends a lossy vote as soon as the loss is over. No client has to be kept away from a witness.
+func (h *history) endLossEarly(now time.Time) {
+	if h.vote.State == steering.VoteLossy && h.score.passes >= passesAfterLoss {
+		h.score, h.losses = lossScore{}, window{}
+		h.updateVote(steering.VoteUp, now)
 	}
 }
 

@@ -2,11 +2,11 @@ package probe
 
 import (
 	"context"
-	"runtime"
 	"sync"
 	"time"
 
 	"leeward/internal/util"
+	"leeward/internal/virtual"
 )
 
 // The lagMeter checks the clock every lagTick. A late check shows that this node was stopped, swapped out or short of
@@ -44,13 +44,14 @@ func (p *lagMeter) run(ctx context.Context) {
 	p.set(p.now())
 	defer p.set(time.Time{})
 	for range util.Every(ctx, lagTick) {
-		p.total()
+		before := p.total()
 
 		// The runtime runs a goroutine first if a timer has woken it. A goroutine that an answer has woken waits behind
 		// all others. Yielding measures that wait.
 		yielded := time.Now()
-		runtime.Gosched()
-		p.add(time.Since(yielded) - lagTick)
+		virtual.Yield(ctx)
+		counted := p.total() - before
+		p.add(time.Since(yielded) - lagTick - counted)
 	}
 }
 

@@ -187,8 +187,12 @@ func (q *pageQueue) dissolve() {
 func (s *scheduler) lookAtRequest(w *watch, now time.Time) {
 	g := w.pages
 	r := g.running.Load()
-	if r == nil {
+	if r == nil { // a handshake is late
+		if w.check.sparse && g.works && w.inFlight == 1 && !w.history.isUnsettled() {
+			g.prompts = max(g.prompts, w.check.Fall-1)
+		}
 		s.scheduleLook(w, firstLook, now)
+		s.reschedule(w, now)
 		return
 	}
 
@@ -238,7 +242,7 @@ func (w *watch) weighPage(a reply, r result) (_ result, times int) {
 		return r, 1
 	}
 
-	g.unconnected, g.prompts = 0, 0
+	g.unconnected = 0
 	if a.onlyConnected {
 		g.lineLoss = g.lineLoss || (r.outcome == delayed && g.works)
 		if !g.hasLineLoss() {
@@ -265,6 +269,7 @@ func (w *watch) countUnconnected(f failure) {
 
 	// The server is gone, and its requests with it.
 	g.abandon()
+	g.prompts = 0
 	g.works = false
 	g.load = light
 	g.givenUp, g.waited = 0, 0

@@ -134,8 +134,9 @@ func TestOutcomeOfAnswers(t *testing.T) {
 		own    bool
 	}{
 		{"timed out", reply{err: context.DeadlineExceeded, took: late}, limit, failed, "timeout", false},
-		{"timed out while this node ran late", reply{err: context.DeadlineExceeded, took: late, late: true}, limit, void, "", true},
-		{"slow while this node ran late", reply{took: late, late: true}, limit, void, "", true},
+		{"timed out while this node ran late", reply{err: context.DeadlineExceeded, took: late, late: true},
+			limit, failed, "timeout", false},
+		{"slow while this node ran late", reply{took: late, late: true}, limit, slow, "slow: over 200ms", false},
 		{"passed while this node ran late", reply{took: quick, late: true}, limit, passed, "", false},
 		{"refused while this node ran late", reply{err: syscall.ECONNREFUSED, took: quick, late: true}, limit, failed, "connection refused", false},
 		{"cancelled", reply{err: context.Canceled, took: quick, cancelled: true}, limit, void, "", false},
@@ -224,30 +225,6 @@ func clockThatLeaps(ahead *atomic.Int64) func(*Prober) {
 	}
 }
 
-// Six consecutive probes fail, five of them while this node is suspended. These five must not count, unless the pause was very short.
-func TestProbesDuringAPauseDoNotCount(t *testing.T) {
-	for _, c := range []struct {
-		away time.Duration
-		want steering.VoteState
-	}{
-		{0, steering.VoteDown},
-		{50 * time.Millisecond, steering.VoteDown},
-		{200 * time.Millisecond, steering.VoteUp},
-		{1200 * time.Millisecond, steering.VoteUp},
-		{10 * time.Second, steering.VoteUp},
-	} {
-		var away atomic.Int64
-		onStageWith(t, Options{}, worldWithOutages(silent, 4900*time.Millisecond, 5950*time.Millisecond), clockThatLeaps(&away), func(s *stage) {
-			time.Sleep(5960 * time.Millisecond)
-			away.Store(int64(c.away))
-			time.Sleep(900 * time.Millisecond)
-			if v := s.Votes(); v[0].State != c.want {
-				t.Errorf("away for %v, the vote is %v, want %v", c.away, v[0].State, c.want)
-			}
-		})
-	}
-}
-
 // A target that still fails after a pause is voted down.
 func TestFailuresAfterAPauseCount(t *testing.T) {
 	var away atomic.Int64
@@ -283,20 +260,30 @@ func TestLagMeter(t *testing.T) {
 	}
 }
 
-// A node that is repeatedly stopped for 300 ms records no timeouts, but does record refusals.
-func TestNodeWithoutCPUVotesNobodyDown(t *testing.T) {
-	for _, c := range []struct {
+// A node that lags for half of the time reads answers late. It waits for them, and still finds a dead target.
+func TestBusyNodeExtendsDeadlines(t *testing.T) {
+	readLate := func() (time.Duration, error) { return 800 * time.Millisecond, nil }
+	for i, c := range []struct {
 		then func() (time.Duration, error)
+		lag  time.Duration // in each 100 ms
 		want steering.VoteState
-	}{{silent, steering.VoteUp}, {refused, steering.VoteDown}} {
+	}{
+		{readLate, 0, steering.VoteDown},
+		{readLate, 60 * time.Millisecond, steering.VoteUp},
+		{readLate, 10 * time.Second, steering.VoteUp},
+		{silent, 60 * time.Millisecond, steering.VoteDown},
+		{silent, 10 * time.Second, steering.VoteDown},
+		{refused, 60 * time.Millisecond, steering.VoteDown},
+	} {
 		var ahead atomic.Int64
-		onStageWith(t, Options{}, worldWithOutages(c.then, 5*time.Second, 8*time.Second), clockThatLeaps(&ahead), func(s *stage) {
-			for range 20 {
-				time.Sleep(400 * time.Millisecond)
-				ahead.Add(int64(300 * time.Millisecond))
+		onStageWith(t, Options{}, worldWithOutages(c.then, 5*time.Second), clockThatLeaps(&ahead), func(s *stage) {
+			time.Sleep(lagTick - time.Millisecond) // the meter notices all of a leap just before its check
+			for range 200 {
+				time.Sleep(100 * time.Millisecond)
+				ahead.Add(int64(c.lag))
 			}
 			if v := s.Votes(); len(v) != 1 || v[0].State != c.want {
-				t.Errorf("the votes are %v, want %v", v, c.want)
+				t.Errorf("row %d: the votes are %v, want %v", i, v, c.want)
 			}
 		})
 	}

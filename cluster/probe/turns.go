@@ -13,6 +13,7 @@ import (
 const (
 	sparseInterval = 5 * time.Second        // the shortest interval of a sparse check
 	promptEvery    = 500 * time.Millisecond // between the connections after a prompt
+	promptedProbes = 6                      // connections after a prompt: so many rarely miss a loss of packets
 	briskProbes    = 5                      // connections in each interval while a sparse check loses packets
 )
 
@@ -75,7 +76,7 @@ func (p *Prober) Prompt(id steering.TargetID, page bool) {
 //	has more checks than MaxRate allows                nothing: it is being probed at any moment
 //	is down, because it accepts no connection          a request
 //	works quickly, and the prompt is about its page    a request
-//	works                                              connections, until one succeeds or the vote is down
+//	works                                              some connections
 func (s *scheduler) followPrompts(now time.Time) {
 	s.mu.Lock()
 	prompts := s.prompts
@@ -92,7 +93,7 @@ func (s *scheduler) followPrompts(now time.Time) {
 		case w.history.down() && g.unconnected > 0, g.works && g.load == light && page:
 			g.due = true
 		case g.works:
-			g.prompts = w.check.Fall
+			g.prompts = promptedProbes
 		}
 		s.reschedule(w, now)
 	}

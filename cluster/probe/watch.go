@@ -160,6 +160,9 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 		every, needed = recheckURLEvery, true
 	case g != nil && g.prompts > 0:
 		every, needed = promptEvery, true
+		if w.measures(now) && h.score.again {
+			every = measureEvery
+		}
 	case now.Sub(w.limited) < limitWindow && !g.hasLineLoss(), g.isOccupied(), !w.guest().mayAsk(recheck, h, now):
 		needed = false
 	case h.mayBeLate():
@@ -176,6 +179,8 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 		if w.measures(now) {
 			every = watchEvery / 3
 		}
+	case w.check.sparse && h.mayMend() && w.bearsMore(now):
+		every, needed = watchEvery, true
 	default:
 		if every, needed = watchEvery, w.measures(now) && w.inFlight < maxExtra; h.lastLoss == timeout {
 			every /= 3 // each such loss takes seconds to show
@@ -195,8 +200,12 @@ const (
 )
 
 func (w *watch) measures(now time.Time) bool {
-	bearsMore := now.Sub(w.limited) > limitedFor && !w.pages.isBurdened()
-	return w.history.measures() && (bearsMore || w.pages.hasLineLoss())
+	return w.history.measures() && (w.bearsMore(now) || w.pages.hasLineLoss())
+}
+
+// bearsMore reports whether a server may get more requests than its interval asks for.
+func (w *watch) bearsMore(now time.Time) bool {
+	return now.Sub(w.limited) > limitedFor && !w.pages.isBurdened()
 }
 
 // isLimited reports whether a failure is a rate limit that fast rechecks have caused. Servers signal a rate limit with
@@ -427,6 +436,9 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 		h.overruled = h.disputed
 	}
 	h.finish(e.result, now)
+	if w.guest() != nil {
+		h.endLossEarly(now)
+	}
 	if h.down() && e.result.outcome != failed && e.result.outcome != void {
 		s.discardBlindVotes(w, now)
 	}
@@ -479,8 +491,11 @@ func (s *scheduler) probeOtherHosts(failing *watch, measuring bool, now time.Tim
 		s.reschedule(w, now)
 	}
 
+	failsInPart := failing.history.score.again || failing.history.lastLoss == packetsLost
 	for _, w := range s.witnesses {
-		ask(w)
+		if w.guest() == nil || (failsInPart && w.vote.State == steering.VoteUp) {
+			ask(w)
+		}
 	}
 
 	// If there are many services, some are being probed at any moment anyway.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"runtime"
 	"time"
 )
 
@@ -51,4 +52,12 @@ func Stagger(ctx context.Context, delay time.Duration) {
 	if HostOf(ctx) != nil {
 		time.Sleep(delay)
 	}
+}
+
+// Yield is runtime.Gosched. On a host in memory that is short of processor time, it waits until the host runs again.
+func Yield(ctx context.Context) {
+	if h, ok := HostOf(ctx).(interface{ AwaitProcessor() }); ok {
+		h.AwaitProcessor()
+	}
+	runtime.Gosched()
 }

@@ -214,7 +214,7 @@ type deadline struct {
 
 // timeFor returns the promised time for a choice.
 func (r *referee) timeFor(c choice) time.Duration {
-	return max(r.states[c.given].quality.promise(), r.states[c.other].quality.promise())
+	return max(r.promise(r.states[c.given].quality), r.promise(r.states[c.other].quality))
 }
 
 // setDeadlines starts the clock of each choice that has become wrong. An address that works only for moments fails in
@@ -229,7 +229,7 @@ func (r *referee) setDeadlines() {
 			if r.now()-d.ended > afterFault {
 				d.began = r.now()
 			}
-			d.running, d.due = true, min(r.now()+r.timeFor(c), d.began+afterPartial)
+			d.running, d.due = true, min(r.now()+r.timeFor(c), d.began+r.promise(inPart))
 		case wrong:
 			d.due = min(d.due, r.now()+r.timeFor(c))
 		case d.running:
@@ -360,10 +360,10 @@ func (r *referee) mayLeave(host string, i int, server string) (needed bool, excu
 	}
 
 	s := r.records[server]
-	if s.doubted.isRecent(r.now()) || follows {
+	if r.isRecent(s.doubted) || follows {
 		excuse = s.doubted.excuse(r.now())
 	}
-	return r.mayBeDrained(server, host) || s.felt.isRecent(r.now()) || follows && s.felt.lingers(r.now()) ||
+	return r.mayBeDrained(server, host) || r.isRecent(s.felt) || follows && s.felt.lingers(r.now()) ||
 		r.has("manual") && s.leftRight, excuse
 }
 

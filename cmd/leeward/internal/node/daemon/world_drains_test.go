@@ -219,7 +219,7 @@ func (r *referee) isLastHealthy(server string, others []string) (last bool, excu
 	for _, other := range others {
 		addr, drain := addrsOf(other)[0], r.drains[other]
 		s := r.states[addr]
-		fails := s.quality != works && r.now()-s.since > s.quality.promise()
+		fails := s.quality != works && r.now()-s.since > r.promise(s.quality)
 		for host, n := range r.nodes {
 			switch {
 			case !n.serves(), r.isWhole(drain, host) && drain.knows[host]:

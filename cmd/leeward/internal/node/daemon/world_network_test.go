@@ -135,18 +135,66 @@ type network struct {
 	setup  *setup
 	notify func(body []byte) // gets what is posted to the webhook
 
-	seed uint64
+	seed    uint64
+	workers map[string]chan struct{} // by server: an entry for each busy worker
 
-	mu     sync.Mutex
-	faults []*event
-	counts map[trial]turns
-	dialed map[flow]time.Time
-	ports  map[string]*port // by host
+	mu      sync.Mutex
+	faults  []*event
+	counts  map[trial]turns
+	dialed  map[flow]time.Time
+	ports   map[string]*port  // by host
+	burdens map[[2]string]int // by kind and host: the events that slow it down
+	asked   map[flow]int      // pages, and queries to witnesses
 }
 
 func newNetwork(s *setup, seed uint64, notify func([]byte)) *network {
-	return &network{setup: s, seed: seed, notify: notify,
-		dialed: map[flow]time.Time{}, counts: map[trial]turns{}, ports: map[string]*port{}}
+	n := &network{
+		setup:   s,
+		seed:    seed,
+		notify:  notify,
+		workers: map[string]chan struct{}{},
+		dialed:  map[flow]time.Time{},
+		counts:  map[trial]turns{},
+		ports:   map[string]*port{},
+		burdens: map[[2]string]int{},
+		asked:   map[flow]int{},
+	}
+	for _, server := range letters(s.servers) {
+		n.workers[server] = make(chan struct{}, 5)
+	}
+	return n
+}
+
+func (n *network) burden(e *event, by int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.burdens[[2]string{e.kind, e.on}] += by
+}
+
+func (n *network) hasBurden(kind, host string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.burdens[[2]string{kind, host}] > 0
+}
+
+// countRequest counts a request, and returns its number in the flow.
+func (n *network) countRequest(f flow) uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.asked[f]++
+	return uint64(n.asked[f])
+}
+
+// requests returns how many requests a host has got from another, or from all if that is "".
+func (n *network) requests(from, to string) (sum int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for f, count := range n.asked {
+		if f.to == to && (from == "" || f.from == from) {
+			sum += count
+		}
+	}
+	return sum
 }
 
 // trial is a flow that meets a partial fault, or noise if fault is nil. Each has its own random numbers, so the order
@@ -256,6 +304,14 @@ func (p *process) isKilled() bool {
 	}
 }
 
+// AwaitProcessor waits while a busy node does not run. Such a node reads its sockets late, and notices that it lags.
+func (p *process) AwaitProcessor() {
+	const pause = 150 * time.Millisecond
+	if p != nil && p.hasBurden("busy", p.host) {
+		time.Sleep(pause - time.Duration(time.Now().UnixNano())%(2*pause))
+	}
+}
+
 // hasRoute reports whether the host has an address from which it can send.
 func (p *process) hasRoute(f flow) bool {
 	return (!f.ipv6 || p.setup.hasIPv6(p.host)) && !p.present().boots(p.host)
@@ -297,6 +353,7 @@ func (p *process) DialContext(ctx context.Context, kind, address string) (net.Co
 		}
 	}
 
+	p.AwaitProcessor()
 	serve := p.serverFor(f)
 	if f.opens = true; kind == "udp" && f.to != resolverHost && !p.carries(f) { // firewalls see a new connection
 		serve = func(*conn) {}
@@ -324,6 +381,8 @@ func (n *network) serverFor(f flow) func(*conn) {
 		return n.serveLookup
 	case f.to == webhookHost:
 		return n.serveWebhook
+	case f.port == dnsPort && strings.Contains(witnessHosts, f.to):
+		return func(c *conn) { n.serveWitness(c, f) }
 	case f.port == dnsPort && n.setup.delegated:
 		if p := n.portOf(f.to); p != nil {
 			return p.serveQuery
@@ -342,7 +401,21 @@ func (n *network) servePage(c *conn, f flow) {
 		return
 	}
 
-	switch n.webFault(f, "error", "hang", "late", "limit") {
+	number := n.countRequest(f)
+	if n.setup.has("workers") { // they finish a page even if the client has gone
+		n.workers[f.to] <- struct{}{}
+		defer func() { <-n.workers[f.to] }()
+	}
+	if n.hasBurden("backup", f.to) {
+		time.Sleep(dice{n.dice(trial{flow: f}, number)}.seconds(1, 4))
+	}
+
+	fault := n.webFault(f, "error", "hang", "late", "limit")
+	if n.setup.has("flaky") && (dice{n.dice(trial{flow: f}, number)}).chance(1) {
+		fault = "error"
+	}
+
+	switch fault {
 	case "limit":
 		_, _ = io.WriteString(c, "HTTP/1.1 429 Too Many Requests\r\nContent-Length: 0\r\n\r\n")
 	case "hang":
@@ -354,6 +427,17 @@ func (n *network) servePage(c *conn, f flow) {
 		fallthrough
 	default:
 		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+	}
+}
+
+// serveWitness answers a query over UDP, which repeats no packet. DialContext has decided the fate of the query.
+func (n *network) serveWitness(c *conn, f flow) {
+	n.countRequest(f)
+	packet := make([]byte, 512)
+	size, err := c.Read(packet)
+	if err == nil && n.carries(f.back()) {
+		packet[2] |= 0x84 // an authoritative response
+		_, _ = c.Write(packet[:size])
 	}
 }
 
@@ -463,6 +547,7 @@ func addrOf(host string, ipv6 bool) netip.Addr {
 func (p *port) ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error) {
 	select {
 	case got := <-p.packets:
+		p.AwaitProcessor()
 		return copy(b, got.data), got.from, nil
 	case <-p.closed:
 		return 0, netip.AddrPort{}, net.ErrClosed
@@ -528,6 +613,7 @@ func (c *conn) change(do func()) {
 
 func (c *conn) Read(b []byte) (int, error) {
 	for {
+		c.owner.AwaitProcessor()
 		c.mu.Lock()
 		n := copy(b, c.unread)
 		c.unread = c.unread[n:]
@@ -586,7 +672,9 @@ func (c *conn) send(data []byte) {
 
 // transmit delivers the queued packets. If they are lost, it tries again after a pause, and gives up after about 20 s.
 func (c *conn) transmit(pause time.Duration) {
-	if c.owner != nil && c.owner.isKilled() || !c.network.carries(c.flow) || c.network.present().along(c.flow.back()) == dead {
+	isLost := func() bool { return !c.network.carries(c.flow) || c.network.present().along(c.flow.back()) == dead }
+	ofWitness := strings.Contains(witnessHosts, c.flow.from) || strings.Contains(witnessHosts, c.flow.to)
+	if (c.owner != nil && c.owner.isKilled()) || (!ofWitness && isLost()) {
 		if pause < 10*time.Second {
 			time.AfterFunc(pause, func() { c.transmit(2 * pause) })
 			return

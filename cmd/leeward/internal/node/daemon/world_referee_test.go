@@ -104,9 +104,9 @@ func (t *trouble) add(is quality, now time.Duration) {
 	t.last, t.quality = now, is
 }
 
-// isRecent reports whether clients may be moved for it now.
-func (t *trouble) isRecent(now time.Duration) bool {
-	return t.falls > 0 && now-t.last <= t.quality.promise()
+// isRecent reports whether clients may be moved for a trouble now.
+func (r *referee) isRecent(t trouble) bool {
+	return t.falls > 0 && r.now()-t.last <= r.promise(t.quality)
 }
 
 // lingers reports whether clients may still be away for it.
@@ -442,16 +442,24 @@ func (r *referee) checkStatus(host string, st api.Status) {
 		}
 	}
 	for _, witness := range letters(r.witnesses) {
-		if r.now()-max(seen.witnessAt[witness], seen.since) > afterPartial {
+		if r.now()-max(seen.witnessAt[witness], seen.since) > afterPartial+r.witnessInterval() {
 			r.fail("true status", "node %s says OK, and witness %s does not answer", host, witness)
 		}
 	}
 }
 
+// witnessInterval returns how much longer than usual a node may wait before it asks a witness.
+func (s *setup) witnessInterval() time.Duration {
+	if s.has("init") {
+		return time.Minute
+	}
+	return 0
+}
+
 // mustReport reports whether an address has failed for so long that the status of a node must show it.
 func (r *referee) mustReport(host string, addr netip.Addr) bool {
-	return r.looks[host].knows[addr] && r.now()-r.states[addr].since > afterPartial && r.drains[hostAt(addr)] == nil &&
-		(addr.Is4() || !r.has("hosts"))
+	return r.looks[host].knows[addr] && r.now()-r.states[addr].since > r.promise(inPart) &&
+		r.drains[hostAt(addr)] == nil && (addr.Is4() || !r.has("hosts"))
 }
 
 // checkLevel checks the level of www.
@@ -504,7 +512,7 @@ func (r *referee) levelsFor(host string) (best, worst string) {
 
 	inUse := func(server string) bool { return r.isSound(server) && !r.isLeft(server) }
 	switch all := util.Count(servers, inUse) == len(servers); {
-	case all && r.looks[host].sealedIn.isRecent(r.now()):
+	case all && r.isRecent(r.looks[host].sealedIn):
 		return best, api.EffectAtRisk
 	case all && len(r.drains) == 0:
 		return best, api.EffectOK
@@ -535,6 +543,9 @@ func (r *referee) notified(body []byte) {
 	r.notes = append(r.notes, m)
 }
 
+// isLossWarning reports whether a notification is about loss between two nodes. A warning is in no history.
+func isLossWarning(id string) bool { return strings.HasPrefix(id, "loss-") }
+
 func (r *referee) checkNotifications() {
 	r.notesLock.Lock()
 	defer r.notesLock.Unlock()
@@ -545,6 +556,10 @@ func (r *referee) checkNotifications() {
 		r.holders[m.Incident.ID] = []string{host}
 		if cause.Kind == "node" && !r.looks[cause.Name[len("ns-"):]].unheard.lingers(began) {
 			r.fail("true notifications", "%s blames node %s", m.Node, cause.Name)
+		}
+		losesSome := func(e *event) bool { return e.share > 0 || e.every > 0 }
+		if isLossWarning(m.Incident.ID) && !slices.ContainsFunc(r.past, losesSome) {
+			r.fail("true notifications", "%s warns of loss", m.Node)
 		}
 		if cause.Kind == "upstream" && !r.upstreamFailed(host, cause.Name, began) {
 			r.fail("true notifications", "%s blames upstream %s", m.Node, cause.Name)
@@ -659,7 +674,7 @@ func (r *referee) calm() bool {
 			if open {
 				return "incident " + id + " was never announced as ended"
 			}
-			if d.incidents.FindIncident(id) == nil {
+			if d.incidents.FindIncident(id) == nil && !isLossWarning(id) {
 				return "incident " + id + " has disappeared"
 			}
 		}

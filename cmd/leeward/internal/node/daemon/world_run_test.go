@@ -91,6 +91,12 @@ func inWorld(t *testing.T, s *story, seed uint64, run func(*world)) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // goroutines then run in the same order each time
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 
+	s.pace = defaultPace
+	if s.has("init") {
+		s.pace = paceOfInit(t)
+	}
+	s.waits = slices.ContainsFunc(s.events, func(e *event) bool { return e.kind == "hang" })
+
 	dir, database := t.TempDir(), city(t, 6)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC))) // virtual time begins in 2000
@@ -183,6 +189,8 @@ func (w *world) actions(e *event) (begin, end func()) {
 	case "host", "reinstall":
 		return func() { w.network.set(e, true); w.halt(e.on, true) },
 			func() { w.network.set(e, false); w.start(e.on, e.kind == "reinstall") }
+	case "backup", "busy":
+		return func() { w.network.burden(e, 1) }, func() { w.network.burden(e, -1) }
 	case "clock":
 		return nil, nil
 	}
@@ -240,6 +248,10 @@ func (s *setup) configuration() string {
 		if s.hasColos() {
 			return fmt.Sprintf("{address: %s, upstream: %s}", addrsOf(host)[0], s.upstream(host))
 		}
+		if s.has("init") {
+			nameServer := func(a netip.Addr) string { return fmt.Sprintf("{address: %q, zone: com.}", a) }
+			return strings.Join(util.Map(s.witnessAddrs(host), nameServer), ",")
+		}
 		return fmt.Sprintf("{address: %s}", addrsOf(host)[0])
 	}
 	entry := func(host string) string { return fmt.Sprintf("{name: ns-%s, addresses: [%s]}", host, quoted(host)) }
@@ -251,9 +263,9 @@ func (s *setup) configuration() string {
 
 	text := fmt.Sprintf(`admin: {listen: "", socket: "", tokens: [%s]}
 state: {directory: state}
-incidents: {webhooks: [{url: "http://%s/"}]}
+incidents: {webhooks: [{url: "http://%s/"%s}]}
 steering: {geo: {database: city.mmdb}, resolvers: [%s], allow_targets: [100.64.0.0/10, "3fff::/20"], witnesses: [%s]}
-`, customer, addrsOf(webhookHost)[0], addrsOf(resolverHost)[0], each(s.witnesses, witness))
+`, customer, addrsOf(webhookHost)[0], s.pace.target, addrsOf(resolverHost)[0], each(s.witnesses, witness))
 
 	files, voters := "zones: {directory: zones}\n", ""
 	if s.has("voters") {
@@ -346,12 +358,12 @@ func (s *setup) zone(path string) string {
 	}
 
 	for setting, applies := range map[string]bool{
-		"hosts=" + each(s.servers, s.label):             s.has("hosts") && !s.has("sources"),
-		"check=http://www.example.com" + path:           !s.hasColos(),
-		"order=" + s.listed(""):                         s.policy == "failover",
-		"weight=" + s.listed(":1"):                      s.policy == "weighted",
-		"return=manual":                                 s.has("manual"),
-		"fallback=" + addrsOf(fallbackHost)[0].String(): s.has("fallback"),
+		"hosts=" + each(s.servers, s.label):                  s.has("hosts") && !s.has("sources"),
+		"check=http://www.example.com" + path + s.pace.check: !s.hasColos(),
+		"order=" + s.listed(""):                              s.policy == "failover",
+		"weight=" + s.listed(":1"):                           s.policy == "weighted",
+		"return=manual":                                      s.has("manual"),
+		"fallback=" + addrsOf(fallbackHost)[0].String():      s.has("fallback"),
 	} {
 		if applies {
 			policy = append(policy, setting)

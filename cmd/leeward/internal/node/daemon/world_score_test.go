@@ -90,7 +90,8 @@ func scoreWorlds(t *testing.T) {
 	var workers sync.WaitGroup
 	for i := range runtime.NumCPU() {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestWorlds$", "-scores", *scoresFile,
-			fmt.Sprint("-world=", *firstWorld), fmt.Sprint("-worlds=", *worldCount), fmt.Sprint("-worker=", i))
+			fmt.Sprint("-world=", *firstWorld), fmt.Sprint("-worlds=", *worldCount), fmt.Sprint("-worker=", i),
+			fmt.Sprint("-init=", *likeInit))
 		cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
 		workers.Go(func() {
 			if out, err := cmd.CombinedOutput(); err != nil {

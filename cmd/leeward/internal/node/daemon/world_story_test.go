@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,8 +32,12 @@ type setup struct {
 
 	// The options are manual (return=manual), fallback, hosts (hosts=), joined (order= and weight= join the addresses of a
 	// server), voters (dynamic records), crowd (another name has 30 addresses), noise (1 packet in 400 is lost),
-	// sources (each server is a source) and apps (the sources have 200 more names).
+	// sources (each server is a source), apps (the sources have 200 more names), init (the settings that init writes),
+	// workers (a server works on five pages at a time) and flaky (1 page in 100 fails).
 	with []string
+
+	pace  pace
+	waits bool // some event makes probes wait for pages
 
 	delegated bool // the NS records name the nodes, which then query each other
 }
@@ -47,6 +52,15 @@ func (s *setup) upstream(host string) string {
 		host = s.servers[i:][:1]
 	}
 	return s.upstreamOf[host]
+}
+
+// witnessAddrs returns the addresses at which the nodes probe a witness.
+func (s *setup) witnessAddrs(host string) []netip.Addr {
+	both := addrsOf(host)
+	if s.has("init") && s.ipv6 != "" {
+		return both[:]
+	}
+	return both[:1]
 }
 
 func letters(hosts string) []string { return strings.Split(hosts, "") }
@@ -64,6 +78,8 @@ func letters(hosts string) []string { return strings.Split(hosts, "") }
 //	error         it answers with status 502
 //	hang          it accepts connections, and never answers
 //	late          it answers after 2.5 s
+//	backup        it answers after 1 to 4 s, which is no fault
+//	busy          the node runs for only 150 of each 300 ms, which is no fault either
 //	limit         it answers the node other with status 429; without other, everybody
 //	certificate   all web servers have a bad certificate
 //	ca            the node accepts no certificate
@@ -108,7 +124,7 @@ func (e *event) spoils(from, server string, ipv6 bool) bool {
 }
 
 func (e *event) isFault() bool {
-	return !slices.Contains([]string{"edit", "drain", "plan", "restart", "update", "greed"}, e.kind)
+	return !slices.Contains([]string{"edit", "drain", "plan", "restart", "update", "greed", "backup", "busy"}, e.kind)
 }
 
 // hasSeveralFaults reports whether two faults are present at the same time.
@@ -265,6 +281,10 @@ func drawStory(seed uint64) *story {
 	if d.chance(8) {
 		skew := d.oneOf("3s", "-3s", "40s", "-40s", "10m", "-10m")
 		s.events = append(s.events, &event{at: -warmUp, kind: "clock", on: d.host(s.nodes), other: skew})
+	}
+
+	if *likeInit && !s.hasColos() {
+		s.with = append(s.with, "init")
 	}
 
 	s.sortEvents()

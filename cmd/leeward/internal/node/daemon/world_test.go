@@ -25,11 +25,13 @@ import (
 //	world_score_test.go     scores, their limits, and long runs
 //	world_drains_test.go    the promises of partial, slow and planned drains, and stories that have them
 //	world_outages_test.go   outages for which the nodes must do more than the promises ask
+//	world_everyday_test.go  deploys, backups and outages with the settings that init writes
 //	world_edits_test.go     other stories: two nodes are edited through deaths, cuts and recoveries
 
 var (
 	firstWorld  = flag.Uint64("world", 1, "seed of the first world of TestWorlds")
 	worldCount  = flag.Uint64("worlds", 100, "number of worlds that TestWorlds draws")
+	likeInit    = flag.Bool("init", false, "give drawn worlds without colos the settings that init writes")
 	timelineAll = flag.Bool("timeline", false, "print the timelines of worlds that pass, too")
 )
 

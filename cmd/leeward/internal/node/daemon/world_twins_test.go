@@ -31,12 +31,18 @@ const (
 	dead
 )
 
-// promise returns the time in which nodes must notice a change to this quality.
-func (q quality) promise() time.Duration {
-	if q == inPart {
-		return afterPartial
+// promise returns the time in which nodes must notice a change to a quality. It grows with the settings of the check:
+// by the longer wait for a probe, and for its page. Only one probe in four may meet a partial fault.
+func (s *setup) promise(q quality) time.Duration {
+	longer := s.pace.interval - defaultPace.interval
+	if s.waits {
+		longer += s.pace.timeout - defaultPace.timeout
 	}
-	return afterFault
+
+	if q == inPart {
+		return afterPartial + 4*longer
+	}
+	return afterFault + longer
 }
 
 func (e *event) quality() quality {
@@ -142,8 +148,10 @@ func (s situation) looksLike(t situation, node string, running []string) bool {
 		}
 	}
 	for _, witness := range letters(s.witnesses) {
-		if at := addrsOf(witness)[0]; s.way(node, at, witnessPort) != t.way(node, at, witnessPort) {
-			return false
+		for _, at := range s.witnessAddrs(witness) {
+			if (at.Is4() || s.hasIPv6(node)) && s.way(node, at, witnessPort) != t.way(node, at, witnessPort) {
+				return false
+			}
 		}
 	}
 	return s.boots(node) == t.boots(node) &&
@@ -361,8 +369,8 @@ func (r *referee) learnAt(host string, k *nodeState, now time.Duration) {
 			k.unseenAt[addr] = now
 		}
 		told := slices.ContainsFunc(sources, func(h string) bool { return r.looks[h].knows[addr] })
-		k.knows[addr] = s.quality != works && now-s.since > s.quality.promise() &&
-			(k.knows[addr] || told || now-k.unseenAt[addr] > s.quality.promise())
+		k.knows[addr] = s.quality != works && now-s.since > r.promise(s.quality) &&
+			(k.knows[addr] || told || now-k.unseenAt[addr] > r.promise(s.quality))
 	}
 
 	for _, d := range r.drains {

@@ -38,14 +38,14 @@ const (
 
 // contact is what a node knows of its link since it last heard another node.
 type contact struct {
-	queries           *dnsserver.Contact // nil: it is connected
-	since             time.Time          // when a heartbeat was last on time
-	unnoticed         time.Duration      // how much earlier a cut in one direction has begun
-	first, last       time.Time          // of the contacts since then; zero: none
-	asked             time.Time          // when anyone last asked for a steered name, even on this host
-	askedOver         [2]time.Time       // see steering.Facts.Asked
-	met               bool               // its link has returned: it has heard another node, or a silent host has answered
-	unheard           bool               // it is cut off, and does not even hear a node that hears nobody
+	lost              bool          // false: it is connected
+	since             time.Time     // when a heartbeat was last on time
+	unnoticed         time.Duration // how much earlier a cut in one direction has begun
+	first, last       time.Time     // of the contacts since then; zero: none
+	asked             time.Time     // when anyone last asked for a steered name, even on this host
+	askedOver         [2]time.Time  // see steering.Facts.Asked
+	met               bool          // its link has returned: it has heard another node, or a silent host has answered
+	unheard           bool          // it is cut off, and does not even hear a node that hears nobody
 	cutOff, wasCutOff bool
 	ownLink           bool // there is a sign that its own link has failed
 }
@@ -87,8 +87,24 @@ func (m *Monitor) steeredAnswers() (sum uint64) {
 	return sum
 }
 
-// watchContact applies the chart. It returns what the view needs to notice queries, or nil.
-func (m *Monitor) watchContact() *dnsserver.Contact {
+// watchQueries takes note of the queries since the last call. It returns what the view needs to notice more, or nil.
+func (m *Monitor) watchQueries() *dnsserver.Contact {
+	remote, anyone := m.queries.AskedOver()
+	m.watchContact(remote, anyone)
+	if m.needsQueryWitness() {
+		m.queryWitness.note(remote, m.votes.missesHost(), m.now())
+		return m.queries
+	}
+
+	m.queryWitness = queryWitness{}
+	if m.contact.lost {
+		return m.queries
+	}
+	return nil
+}
+
+// watchContact applies the chart. Its arguments are the results of Contact.AskedOver.
+func (m *Monitor) watchContact(remote [2]bool, anyone bool) {
 	c, now, silence := &m.contact, m.now(), time.Duration(1<<62)
 	m.traffic.note(m.steeredAnswers(), c.ownLink, now)
 	settled := !c.first.IsZero() && now.Sub(c.first) >= settleTime
@@ -111,17 +127,16 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	hears := silence <= lateBeat || !m.in.Config.Cluster.HasPeers() && !blind // a single node has only its probes
 	m.hasHeard = m.hasHeard || hears
 	lostAgain := !hears && !c.first.IsZero() && !c.cutOff && now.Sub(c.last) > lateBeat && m.traffic.stoppedAt(now)
-	if c.queries == nil || lostAgain {
+	if !c.lost || lostAgain {
 		if !hears {
-			*c = contact{queries: dnsserver.NewContact(m.own), since: now}
+			*c = contact{lost: true, since: now}
 			if hearsDeaf {
 				c.unnoticed = m.in.Config.Steering.Stale
 			}
 		}
-		return c.queries
+		return
 	}
 
-	remote, anyone := c.queries.AskedOver()
 	for family, asked := range remote {
 		if asked {
 			c.askedOver[family] = m.cluster.Time()
@@ -158,7 +173,6 @@ func (m *Monitor) watchContact() *dnsserver.Contact {
 	if hears && !c.cutOff {
 		*c = contact{}
 	}
-	return c.queries
 }
 
 // CutOff reports whether this node may be cut off, or has just been.
@@ -171,7 +185,7 @@ func (m *Monitor) Confirms(since time.Time) bool {
 	if c.first.IsZero() && c.asked.After(since) {
 		return !m.Verdicts().Blind
 	}
-	return c.queries == nil || !c.cutOff && !c.isReturning(m.now()) && !c.last.Before(since)
+	return !c.lost || !c.cutOff && !c.isReturning(m.now()) && !c.last.Before(since)
 }
 
 // ownAddresses returns the addresses of this host, if it is one of a cluster.

@@ -58,6 +58,9 @@ type Monitor struct {
 	hasHeard bool          // another node, since the start
 	onlyNear bool          // see watchContact
 	behind   time.Duration // the cluster's time minus this host's
+
+	queries      *dnsserver.Contact
+	queryWitness queryWitness
 }
 
 // New returns the monitor of a node. It starts nothing.
@@ -85,6 +88,7 @@ func (m *Monitor) Configure(next *settings.Settings) {
 	}
 
 	m.own = ownAddresses(cfg)
+	m.queries = dnsserver.NewContact(m.own)
 	m.meter.Load().Stop()
 	meter := coloload.NewMeter(network, cfg.Node.Colo, time.Duration(cfg.Steering.TTL.Max)*time.Second)
 	meter.Continue(m.meter.Load())

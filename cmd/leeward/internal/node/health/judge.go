@@ -30,7 +30,7 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 		m.cluster.SetDigests(in.Digest, steering.Digest{}) // a reload may have removed the last colo
 		return
 	}
-	view.Contact = m.watchContact()
+	view.Contact = m.watchQueries()
 	view.Waits, view.AllWait = m.CutOff(), m.contact.ownLink
 	m.shareVotes(services, view.Hosts)
 
@@ -96,6 +96,9 @@ func (m *Monitor) shareVotes(services []steering.Service, hosts *dnsserver.Hosts
 	votes := append(m.votes.sheetWith(bulletin, m.owners), m.hosts.exchange(facts)...)
 	if vote, ok := m.Verdicts().Deaf(); ok && m.in.Config.Cluster.HasPeers() {
 		votes = append(votes, vote)
+	}
+	if vote, ok := m.queryWitness.vote(); ok {
+		votes = append(votes, m.inClusterTime(vote))
 	}
 	m.cluster.Publish(votes, m.demand.Look(m.counters, time.Now()), m.meter.Load().Load())
 	m.cluster.SetLosses(steering.Losses{Targets: m.prober.Losses(), Lossy: m.Verdicts().FindsLossy()})

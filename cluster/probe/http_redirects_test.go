@@ -1,0 +1,78 @@
+package probe
+
+import (
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"leeward/steering"
+)
+
+// followed returns a function that probes / of www.example.com at a site.
+func followed(t *testing.T, h http.HandlerFunc) func() string {
+	at := site(t, "127.0.0.1", h)
+	_, port, _ := net.SplitHostPort(at)
+	c := steering.Check{Type: steering.CheckHTTP, Host: "www.example.com:" + port, Status: []int{200, 302}}
+	c.Follow = true
+	run, addr := checkOf(t, c, at)
+	return func() string { return try(t, run, addr, longTimeout) }
+}
+
+func TestRedirectsWithinTheSiteAreFollowed(t *testing.T) {
+	for location, want := range map[string]string{
+		"/Works":                           "passed",
+		"dead?a=b c":                       "status 502",
+		"http://EXAMPLE.com:PORT/dead":     "status 502",
+		"//www.example.com:PORT/dead#part": "status 502",
+		"https://www.example.com:PORT/":    "not a TLS server",
+		"http://shop.example.com:PORT/x":   "passed",
+		"ftp://www.example.com:PORT/dead":  "passed",
+		"":                                 "passed",
+		"/":                                "too many redirects",
+		"/?cookie":                         "passed",
+	} {
+		probe := followed(t, func(w http.ResponseWriter, r *http.Request) {
+			_, port, _ := net.SplitHostPort(r.Host)
+			w.Header().Set("Location", strings.Replace(location, "PORT", port, 1))
+			if r.URL.RawQuery == "cookie" {
+				w.Header().Set("Set-Cookie", "a=b")
+			}
+			if r.URL.Path == "/" {
+				w.WriteHeader(http.StatusFound)
+			} else if r.URL.Path != "/Works" {
+				w.WriteHeader(http.StatusBadGateway)
+			}
+		})
+		if got := probe(); got != want {
+			t.Errorf("%q: %s, want %s", location, got, want)
+		}
+	}
+}
+
+func TestRedirectsCostFewRequests(t *testing.T) {
+	var requests atomic.Int32
+	var page atomic.Value
+	page.Store("/en/")
+	probe := followed(t, func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		if to, _ := page.Load().(string); r.URL.Path == "/" {
+			http.Redirect(w, r, to, http.StatusFound)
+		} else if r.URL.Path != to {
+			http.NotFound(w, r)
+		}
+	})
+
+	for range 25 {
+		probe()
+	}
+	if got := requests.Load(); got != 28 {
+		t.Errorf("25 probes have made %d requests", got)
+	}
+
+	page.Store("/de/")
+	if got := probe() + ", " + probe(); got != "status 404, passed" {
+		t.Errorf("after the page has moved: %s", got)
+	}
+}

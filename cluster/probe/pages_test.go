@@ -1,0 +1,227 @@
+package probe
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leeward/internal/virtual"
+	"leeward/steering"
+)
+
+// webServer is a web server in virtual time. It finishes a page even if the client has gone.
+type webServer struct {
+	virtual.Host
+	*Prober
+
+	mu      sync.Mutex
+	status  int
+	delay   time.Duration
+	lossy   bool // every second handshake is repeated
+	dials   int
+	pages   int
+	busy    int
+	busiest int
+}
+
+// onWebServer lets a prober watch some names of one server. act begins after they have worked for 30 s.
+func onWebServer(t *testing.T, names int, settings string, act func(*webServer)) {
+	synctest.Test(t, func(t *testing.T) {
+		list := services(names, "")
+		for i := range list {
+			list[i].Addr, list[i].Check = list[0].Addr, fmt.Sprintf("http://app%d.example.com/%s", i, settings)
+		}
+		s := &webServer{Prober: fakeProber(Options{}, nil), status: http.StatusOK}
+		s.Assign(withURLs(list))
+
+		ctx, cancel := context.WithCancel(virtual.With(t.Context(), s))
+		go func() { _ = s.Run(ctx) }()
+		time.Sleep(30 * time.Second)
+		act(s)
+		cancel()
+		time.Sleep(2 * time.Hour)
+	})
+}
+
+func (s *webServer) locked(do func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	do()
+}
+
+func (s *webServer) DialContext(context.Context, string, string) (net.Conn, error) {
+	repeated := false
+	s.locked(func() {
+		s.dials++
+		repeated = s.lossy && s.dials%2 == 0
+	})
+	if repeated {
+		time.Sleep(firstRepeat)
+	}
+
+	near, far := net.Pipe()
+	go s.serve(far)
+	return near, nil
+}
+
+func (s *webServer) serve(c net.Conn) {
+	defer func() { _ = c.Close() }()
+	if _, err := http.ReadRequest(bufio.NewReader(c)); err != nil {
+		return
+	}
+
+	s.mu.Lock()
+	s.pages++
+	s.busy++
+	s.busiest = max(s.busiest, s.busy)
+	status, delay := s.status, s.delay
+	s.mu.Unlock()
+
+	time.Sleep(delay)
+	s.locked(func() { s.busy-- })
+	_, _ = fmt.Fprintf(c, "HTTP/1.1 %d X\r\nContent-Length: 0\r\n\r\n", status)
+}
+
+// answer lets the server answer in one way for a while. It returns the number of requests, and the most at one time.
+func (s *webServer) answer(status int, delay, lasts time.Duration) (pages, busiest int) {
+	s.locked(func() {
+		s.status, s.delay = status, delay
+		s.pages, s.busiest = 0, 0
+	})
+	time.Sleep(lasts)
+	s.locked(func() { pages, busiest = s.pages, s.busiest })
+	return pages, busiest
+}
+
+func (s *webServer) firstVote() string {
+	v := s.Votes()[0]
+	return fmt.Sprint(v.State, " ", v.Detail)
+}
+
+// The test has the rows of the chart above voteWithTimes.
+func TestLatePages(t *testing.T) {
+	const second = time.Second
+	for _, row := range []struct {
+		settings     string
+		delay, lasts time.Duration
+		vote         string
+		pages        int // at most
+	}{
+		{"", 1500 * time.Millisecond, time.Minute, "up ", 30},
+		{"", 3500 * time.Millisecond, time.Minute, "lossy slow: over 2s", 15},
+		{"", 7 * second, 9 * second, "lossy slow: over 2s", 2},
+		{"", 7 * second, time.Minute, "lossy slow: over 2s", 9},
+		{"", time.Hour, 5 * second, "down " + overdue.text, 1},
+		{"", time.Hour, 15 * second, "down timeout", 2},
+		{" timeout=8s interval=5s", 7 * second, time.Minute, "up ", 6},
+		{" timeout=8s interval=5s", 12 * second, time.Minute, "lossy slow: over 8s", 4},
+		{" timeout=8s interval=5s", time.Hour, 15 * second, "down " + overdue.text, 1},
+		{" timeout=100ms", second / 2, time.Minute, "lossy slow: over 100ms", 60},
+	} {
+		onWebServer(t, 1, row.settings, func(s *webServer) {
+			pages, busiest := s.answer(http.StatusOK, row.delay, row.lasts)
+			if s.firstVote() != row.vote || pages > row.pages || (busiest > 1 && row.delay < time.Hour) {
+				t.Errorf("%+v: %q after %d requests, %d at a time", row, s.firstVote(), pages, busiest)
+			}
+			textOf(t, failureIn(s.Votes()[0]))
+
+			s.answer(http.StatusOK, 0, 70*second)
+			if s.firstVote() != "up " {
+				t.Errorf("%+v: %q after the recovery", row, s.firstVote())
+			}
+		})
+	}
+}
+
+func TestSlowNamesOfOneServerTakeTurns(t *testing.T) {
+	onWebServer(t, 5, "", func(s *webServer) {
+		all := func(state steering.VoteState) {
+			t.Helper()
+			if slices.ContainsFunc(s.Votes(), func(v steering.Vote) bool { return v.State != state }) {
+				t.Errorf("%v, want all %s", s.Votes(), state)
+			}
+		}
+
+		s.answer(http.StatusOK, 3*time.Second, 10*time.Second)
+		if _, busiest := s.answer(http.StatusOK, 3*time.Second, time.Minute); busiest != 1 {
+			t.Errorf("%d requests at a time", busiest)
+		}
+		all(steering.VoteLossy)
+		s.answer(http.StatusOK, time.Hour, 26*time.Second)
+		all(steering.VoteDown)
+		s.answer(http.StatusOK, 0, 30*time.Second)
+		all(steering.VoteUp)
+	})
+}
+
+func TestStatus429MakesRequestsRarer(t *testing.T) {
+	onWebServer(t, 1, "", func(s *webServer) {
+		pages, _ := s.answer(http.StatusTooManyRequests, 0, time.Minute)
+		if pages > 17 || s.firstVote() != "down status 429" {
+			t.Errorf("%q after %d requests", s.firstVote(), pages)
+		}
+
+		pages, _ = s.answer(http.StatusOK, 0, time.Minute)
+		if pages > 30 || s.firstVote() != "up " {
+			t.Errorf("afterwards: %q after %d requests", s.firstVote(), pages)
+		}
+	})
+}
+
+func TestLossIsMeasuredWithConnections(t *testing.T) {
+	onWebServer(t, 1, " interval=5s", func(s *webServer) {
+		s.locked(func() { s.lossy = true })
+		pages, _ := s.answer(http.StatusOK, 0, 20*time.Second)
+		if pages > 4 || s.firstVote() != "lossy "+packetsLost.text {
+			t.Errorf("%q after %d requests", s.firstVote(), pages)
+		}
+	})
+}
+
+func TestPromptStartsProbe(t *testing.T) {
+	for page, want := range map[bool]string{true: "down status 502", false: "up "} {
+		onWebServer(t, 1, " interval=1h0m0s", func(s *webServer) {
+			s.answer(http.StatusBadGateway, 0, 0)
+			s.Prompt(s.Votes()[0].Target, page)
+			time.Sleep(time.Second)
+			if s.firstVote() != want {
+				t.Errorf("for a page: %t: %q", page, s.firstVote())
+			}
+		})
+	}
+}
+
+// However many take turns, and whatever their clocks say, a server gets a request in each half of the interval.
+func TestTurnsAreEven(t *testing.T) {
+	const interval = 5 * time.Second
+	for of := 2; of <= 7; of++ {
+		var requests []time.Duration
+		for index := range of {
+			turn := Turn{Index: index, Of: of, Ahead: time.Duration(index) * 7 * time.Second}
+			for at := time.Duration(0); at < 3*time.Minute; at += tick {
+				wait, asks := turn.next(interval, time.Second, epoch.Add(at-turn.Ahead))
+				if at > 0 && wait > interval {
+					t.Fatalf("%+v waits %s", turn, wait)
+				}
+				at += wait
+				if asks && at > time.Minute && at <= 2*time.Minute {
+					requests = append(requests, at)
+				}
+			}
+		}
+
+		slices.Sort(requests)
+		for i := 1; i < 23; i++ {
+			if gap := requests[i] - requests[i-1]; gap.Round(time.Millisecond) != interval/2 {
+				t.Fatalf("%d take turns: %v", of, requests)
+			}
+		}
+	}
+}
