@@ -51,7 +51,11 @@ const (
 
 func printWritten(out io.Writer, dir string, files []file) {
 	names := util.Map(files, func(f file) string { return f.Name })
-	fmt.Fprintf(out, "wrote %s in %s\n", util.FirstFew(names, 6, " "), dir)
+	list := strings.Join(names, " ") // with commas, those of init would need two lines
+	if len(names) > 6 {
+		list = util.FirstFew(names, 6, ", ")
+	}
+	fmt.Fprintf(out, "wrote %s in %s\n", list, dir)
 }
 
 func (s Plan) printNotes(out io.Writer) {
