@@ -475,7 +475,7 @@ func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
 //	show that it answers only its own node                   hidden
 //	show that it works sometimes, or for some nodes          partial
 //	mostly get the page too late, or meet a rate limit       partial
-//	mostly still wait for the page                           unseen
+//	mostly get no answer, but one still waits                unseen
 //	mostly get a wrong page or certificate                   wrong
 //	mostly get no answer, from outside                       silent
 //	mostly are refused, or its own node gets nothing         refused
@@ -506,7 +506,7 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 			grade = gradePartial
 		case cause.Cause == CauseSlow, cause.Cause == CauseRateLimit:
 			grade = gradePartial
-		case cause.Cause == CauseOverdue:
+		case cause.Silent() && slices.ContainsFunc(t.counted, Counted.awaitsPage):
 			grade = gradeUnseen
 		case cause.Silent() && slices.ContainsFunc(t.counted, Counted.isOutside):
 			grade = gradeSilent

@@ -66,6 +66,9 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 		}
 		verdict.noteTimes(before, f.Now)
 
+		if verdict.Measured == Unknown && len(verdict.Votes) == 0 && before != nil && len(before.Votes) > 0 {
+			verdict.Since = f.Now // this node has discarded its vote, and probes again
+		}
 		overdue := verdict.Measured == Unknown && f.Now.Sub(verdict.Since) >= FirstAnswer
 		if overdue && f.Pending != nil && f.Pending(s.ID) {
 			verdict.unreached = true

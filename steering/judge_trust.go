@@ -345,6 +345,7 @@ func (v *Verdicts) doubtMutualLoss(t *Target, host string, votes, before []Count
 	fails := func(c Counted) bool {
 		_, defect := v.defects[[2]string{c.Observer, c.Vote.Detail}]
 		defect = defect || c.Vote.worksAgain() && voteOf(before, c.Observer).explained
+		defect = defect || c.Vote.Cause == CauseRateLimit
 		heard := c.Fresh || c.Age <= sameTrouble && c.Vote.isLosing() && f.Self.Name == host
 		return heard && !c.doubted && !defect && (c.Vote.State != VoteUp || c.Vote.Turning)
 	}
@@ -702,14 +703,10 @@ func (f *few[T]) add(element T) {
 // queriesID is the target ID in a QueryVote. Earlier releases treat it as that of an unknown service.
 const queriesID = TargetID(0xa5ced4) | serviceBit
 
-// QueryVote returns the vote with which a node says that queries stopped arriving over IPv4 at some time, and whether
-// they have returned. It counts like a vote on a witness.
-func QueryVote(stopped time.Time, returned bool) Vote {
-	vote := Vote{Target: queriesID, State: VoteDown, Since: stopped, Turning: returned}
-	if !returned {
-		vote.Cause, vote.Detail = CauseTimeout, timedOut
-	}
-	return vote
+// QueryVote returns the vote with which a node says that queries have stopped arriving over IPv4. It counts like a vote
+// on a witness.
+func QueryVote(stopped time.Time) Vote {
+	return Vote{Target: queriesID, State: VoteDown, Since: stopped, Cause: CauseTimeout, Detail: timedOut}
 }
 
 // deafID is the target ID in a special vote. A node sends this vote when it hears no other node. Earlier releases treat

@@ -134,6 +134,8 @@ type Counted struct {
 	refuted   VoteState // in which other nodes have shown it to be the fault of its path; VoteUp: none
 }
 
+func (c Counted) awaitsPage() bool { return c.Vote.Cause == CauseOverdue }
+
 func (c Counted) isBad() bool { return c.Vote.State != VoteUp }
 
 // reachedAfter reports whether the observer found the target up when it was last heard, and that was after a time.

@@ -256,7 +256,9 @@ func hasLostBoth(n *Network, h *Heard, votes []Vote, f *Facts) bool {
 // others while it loses packets within its own upstream.
 func withoutDeadWitnesses(n *Network, f *Facts) []Heard {
 	dead, lossy := map[TargetID]bool{}, map[TargetID]bool{}
-	misses := func(v Vote) bool { return !v.isClean() && n.isWitness(v.Target) && !f.anyVotes(v.Target, Vote.isClean) }
+	misses := func(v Vote) bool {
+		return !v.isClean() && n.isWitness(v.Target) && v.Target != queriesID && !f.anyVotes(v.Target, Vote.isClean)
+	}
 	for _, h := range f.Sheets {
 		for _, v := range util.Filter(h.Sheet.Votes, misses) {
 			if h.Age <= sameTrouble && losesOwnWitness(n, &h, v, f) {

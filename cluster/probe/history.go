@@ -47,6 +47,7 @@ type rules struct {
 	rise     int           // consecutive regular successes until the vote rises, at least 1
 	remember time.Duration // how long a fall is remembered; 0: not at all
 	scored   bool          // losses count in a lossScore; false for uplinks, see Prober.Losses
+	waits    bool          // see pageWatch; status 429 is no loss, because it makes requests rarer
 	sparse   bool          // see Turn; clients return at once after a blip
 }
 
@@ -242,10 +243,13 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	if lost {
 		h.sameLosses++
 	}
-	h.losses.add(lost && p.outcome != delayed)
+	isLimit := h.rules.waits && p.failure.cause == steering.CauseRateLimit
+	h.losses.add(lost && p.outcome != delayed && !isLimit)
 
 	switch {
 	case !h.rules.scored:
+	case isLimit:
+		h.score.passes = 0
 	case p.outcome == failed, p.outcome == delayed:
 		h.score.lose(h.failures > min(h.rules.fall, 3) || h.score.isUnbroken() && h.losses.lost&0b1111 != 0, now)
 	default:

@@ -77,7 +77,8 @@ type deadline struct {
 	expire func()
 
 	mu         sync.Mutex
-	timer      *time.Timer // nil: it is stopped
+	timer      *time.Timer
+	stopped    bool
 	limit      time.Duration
 	lag        time.Duration // the total of the meter when the timer was last set
 	extensions int
@@ -95,7 +96,7 @@ func (p *lagMeter) after(limit time.Duration, expire func()) *deadline {
 func (d *deadline) extendOrExpire() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.timer == nil {
+	if d.stopped {
 		return
 	}
 
@@ -113,5 +114,5 @@ func (d *deadline) stop() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.timer.Stop()
-	d.timer = nil
+	d.stopped = true
 }

@@ -18,6 +18,7 @@ const (
 	connectLimit  = 2 * time.Second
 	leastPatience = 10 * time.Second       // see check.patience
 	grace         = 2 * time.Second        // after the timeout, until a page is overdue
+	quickPage     = 100 * time.Millisecond // see beginRequest
 	heavyPage     = 2 * time.Second        // pages that take longer wait for each other, see pageQueue
 	firstLook     = time.Second            // when the scheduler first looks at a running request
 	lookEvery     = 250 * time.Millisecond // and how often after that
@@ -39,6 +40,7 @@ type request struct {
 	probe    probe
 	at       time.Time     // when the server accepted the connection
 	lag      time.Duration // the total of the lag meter at that time
+	done     chan struct{} // closed when the next may begin
 	cancel   context.CancelCauseFunc
 	detached bool // it has left its place in the history, so that later results count without it
 	sampled  bool // it has counted for the sample of its port
@@ -87,9 +89,23 @@ func (g *pageWatch) isOccupied() bool { return g != nil && !g.lineLoss && g.runn
 // isBurdened reports whether more probes would be more requests to a server that is slow already. g may be nil.
 func (g *pageWatch) isBurdened() bool { return g != nil && g.load != light && !g.hasLineLoss() }
 
+// beginRequest reports whether a request may begin. After lost packets, probes often connect together. So it waits a
+// moment for a request that has only just begun.
+func (g *pageWatch) beginRequest(next *request) bool {
+	if r := g.running.Load(); r != nil && next.at.Sub(r.at) < quickPage {
+		select {
+		case <-r.done:
+		case <-time.After(quickPage):
+		}
+	}
+	return g.running.CompareAndSwap(nil, next)
+}
+
 // endRequest lets the next probe ask.
 func (g *pageWatch) endRequest() {
-	g.lastAsked = g.running.Swap(nil).at
+	r := g.running.Swap(nil)
+	close(r.done)
+	g.lastAsked = r.at
 	g.waited = g.givenUp
 }
 
@@ -227,6 +243,7 @@ func (s *scheduler) scheduleLook(w *watch, after time.Duration, now time.Time) {
 //
 //	probe                                                  counts as
 //	has only connected, and packets have been lost lately  its result, if the last page has passed
+//	has only connected, during the recovery delay          the same
 //	has only connected                                     nothing
 //	has given up, for the first time, on a lossy line      one timeout
 //	has given up                                           enough failures for a down vote
@@ -245,7 +262,8 @@ func (w *watch) weighPage(a reply, r result) (_ result, times int) {
 	g.unconnected = 0
 	if a.onlyConnected {
 		g.lineLoss = g.lineLoss || (r.outcome == delayed && g.works)
-		if !g.hasLineLoss() {
+		recovers := g.works && g.waited == 0 && w.history.down() && w.history.failures == 0
+		if !g.hasLineLoss() && !recovers {
 			r.outcome = void
 		}
 		return r, 1

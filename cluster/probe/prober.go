@@ -224,11 +224,16 @@ func (p *Prober) Assign(a Assignment) {
 }
 
 func (p *Prober) newWatch(t steering.Target, c *check, presumedDown bool) *watch {
-	w := &watch{
-		target:  t,
-		check:   c,
-		history: newHistory(t.ID, rules{c.Interval, c.Fall, c.Rise, p.remember, t.Check != "", c.sparse}, presumedDown),
+	r := rules{
+		interval: c.Interval,
+		fall:     c.Fall,
+		rise:     c.Rise,
+		remember: p.remember,
+		scored:   t.Check != "",
+		waits:    c.waits,
+		sparse:   c.sparse,
 	}
+	w := &watch{target: t, check: c, history: newHistory(t.ID, r, presumedDown)}
 	if c.waits {
 		w.pages = &pageWatch{myTurn: true}
 	}

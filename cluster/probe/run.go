@@ -139,12 +139,12 @@ func (r *runner) ask(ctx context.Context, p probe) (a reply) {
 
 	// A page has its own time, which begins with the connection.
 	beginRequest := func() bool {
-		next := &request{probe: p, at: r.now(), lag: r.lag.total(), cancel: cancel}
-		if !p.asks || !p.watch.pages.running.CompareAndSwap(nil, next) {
+		limit.stop()
+		next := &request{probe: p, at: r.now(), lag: r.lag.total(), done: make(chan struct{}), cancel: cancel}
+		if !p.asks || !p.watch.pages.beginRequest(next) {
 			return false
 		}
 
-		limit.stop()
 		limit = r.lag.after(p.watch.check.patience(), expire)
 		began, lag = time.Now(), next.lag
 		a.request = next

@@ -70,6 +70,15 @@ func (p *Prober) Prompt(id steering.TargetID, page bool) {
 	}
 }
 
+// promptSilent is called when a witness answers again. Silent votes must end with its own, or servers get the blame.
+func (s *scheduler) promptSilent() {
+	for id, w := range s.scheduled {
+		if w.check.sparse && w.vote.Silent() {
+			s.Prompt(id, false)
+		}
+	}
+}
+
 // followPrompts schedules the probes that Prompt has asked for. The first matching row applies:
 //
 //	server                                             gets

@@ -440,6 +440,9 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 		h.endLossEarly(now)
 	}
 	if h.down() && e.result.outcome != failed && e.result.outcome != void {
+		if w.witness != nil && h.score.passes == 1 {
+			s.promptSilent()
+		}
 		s.discardBlindVotes(w, now)
 	}
 

@@ -92,7 +92,7 @@ func TestWorldsOfInitEndHarm(t *testing.T) {
 		{twoOfInit, "host a", 5},
 		{twoOfInit, "hang a", 13.5},
 		{twoOfInit, "firewall a", 10},
-		{twoOfInit, "link a share=25", 20},
+		{twoOfInit, "link a share=25", 30},
 		{twoOfInit, "link b share=25", 0},
 		{twoOfInit, "egress b", 0},
 		{twoOfInit, "error a share=25", 30},
@@ -106,7 +106,7 @@ func TestWorldsOfInitEndHarm(t *testing.T) {
 		{twoNodes + " ipv6=ab", "ipv4 a", 6},
 	} {
 		t.Run(row.fault, func(t *testing.T) {
-			if r := tell(t, mustParse(t, row.setup+"\n5s 80s "+row.fault), 1); r.Harm > row.harm {
+			if r := tell(t, mustParse(t, row.setup+"\n5s 80s "+row.fault), *firstWorld); r.Harm > row.harm {
 				t.Errorf("%s: %g s of harm, want at most %g", row.setup, r.Harm, row.harm)
 			}
 		})

@@ -92,7 +92,9 @@ func (m *Monitor) watchQueries() *dnsserver.Contact {
 	remote, anyone := m.queries.AskedOver()
 	m.watchContact(remote, anyone)
 	if m.needsQueryWitness() {
-		m.queryWitness.note(remote, m.votes.missesHost(), m.now())
+		if m.queryWitness.note(remote, m.votes.missesHost(), m.now()) {
+			m.prober.Forget(m.queryWitness.lost)
+		}
 		return m.queries
 	}
 

@@ -8,17 +8,21 @@ import (
 	"leeward/steering"
 )
 
+// togetherTime is how soon after the last query a host must fall silent to suggest a common cause.
+const togetherTime = 10 * time.Second
+
 // queryWitness lets queries stand in for a witness of IPv4. If steady queries over IPv4 stop while those over IPv6 go
 // on, this node has lost its IPv4. A quiet zone shows nothing, and needs real witnesses.
 type queryWitness struct {
 	from, to time.Time // the last span in which queries came over IPv4 as regularly as heartbeats
 	lastIPv6 time.Time
-	lost     time.Time // when IPv4 was last found to be lost; zero: not lately
-	returned bool      // it has returned since
+	lost     time.Time // when IPv4 was lost; zero: not lately
+	returned time.Time // zero: it has not returned since
 }
 
-// note takes the families over which queries have just arrived. missesHost says that another host is silent.
-func (q *queryWitness) note(over [2]bool, missesHost bool, now time.Time) {
+// note takes the families over which queries have just arrived, and reports whether IPv4 returns with them. missesHost
+// says that another host is silent.
+func (q *queryWitness) note(over [2]bool, missesHost bool, now time.Time) (returns bool) {
 	const ipv4, ipv6 = 0, 1
 	if over[ipv6] {
 		q.lastIPv6 = now
@@ -30,21 +34,23 @@ func (q *queryWitness) note(over [2]bool, missesHost bool, now time.Time) {
 		q.to = now
 	}
 
-	isLost := !q.lost.IsZero() && !q.returned
 	hasStopped := q.to.Sub(q.from) >= steadyTime && q.lastIPv6.Sub(q.to) > lateBeat
+	isLost := !q.lost.IsZero() && q.returned.IsZero()
 	switch {
+	case hasStopped && missesHost && (isLost || now.Sub(q.to) < togetherTime):
+		q.lost, q.returned = q.to, time.Time{}
 	case isLost && over[ipv4]:
-		q.returned = true
-	case !isLost && hasStopped && missesHost:
-		q.lost, q.returned = q.to.Add(lateBeat), false
-	case !missesHost:
+		q.returned = now
+		return true
+	case now.Sub(q.returned) > lateBeat: // by then, the other nodes have seen the timeouts disappear
 		q.lost = time.Time{}
 	}
+	return false
 }
 
 // vote returns the vote for the sheet, while there is something to report.
 func (q *queryWitness) vote() (steering.Vote, bool) {
-	return steering.QueryVote(q.lost, q.returned), !q.lost.IsZero()
+	return steering.QueryVote(q.lost), !q.lost.IsZero()
 }
 
 // needsQueryWitness reports whether this host has both families, and no witness of IPv4.
@@ -58,7 +64,7 @@ func (m *Monitor) needsQueryWitness() bool {
 func (o *ownVotes) missesHost() bool {
 	for _, votes := range []map[steering.TargetID]steering.Vote{o.sheet, o.notable} {
 		for _, v := range votes {
-			if v.Silent() || (v.State == steering.VoteDown && v.Cause == 0) {
+			if v.Silent() {
 				return true
 			}
 		}

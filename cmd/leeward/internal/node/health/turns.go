@@ -95,6 +95,15 @@ type observedTarget struct {
 // promptFunc is probe.Prober.Prompt.
 type promptFunc func(id steering.TargetID, page bool)
 
+// atHost prompts connections to the services on the host of a node.
+func (prompt promptFunc) atHost(node string, f *steering.Facts) {
+	for _, addr := range f.Addresses[node] {
+		for _, s := range f.Before.ServicesAt(steering.PlaceOfAddress(addr)) {
+			prompt(s.ID, false)
+		}
+	}
+}
+
 // followHeartbeats prompts the services on the host of each node whose heartbeat has stopped or returned.
 func (p *prompter) followHeartbeats(f *steering.Facts, prompt promptFunc) {
 	onTime := map[string]bool{}
@@ -102,53 +111,62 @@ func (p *prompter) followHeartbeats(f *steering.Facts, prompt promptFunc) {
 		onTime[h.Sheet.Observer] = h.Age <= lateBeat && !h.Sheet.IsDeaf()
 	}
 
-	for node, addresses := range f.Addresses {
-		if onTime[node] == p.onTime[node] || node == f.Self.Name {
-			continue
-		}
-
-		for _, addr := range addresses {
-			for _, s := range f.Before.ServicesAt(steering.PlaceOfAddress(addr)) {
-				prompt(s.ID, false)
-			}
+	for node := range f.Addresses {
+		if onTime[node] != p.onTime[node] && node != f.Self.Name {
+			prompt.atHost(node, f)
 		}
 	}
 	p.onTime = onTime
 }
 
-// followVotes prompts the services at which a node has found a new failure.
-func (p *prompter) followVotes(self string, t *turnTable, prompt promptFunc) {
-	causes := map[observedTarget]steering.Cause{}
-	for i := range t.verdicts.Services {
-		s := &t.verdicts.Services[i]
-		if s.DownBefore(s.Seen.Add(-settleTime)) { // in a mass failure, these are many
+// followVotes prompts the services at which a node has found a new failure. If that is silence, it also prompts the
+// way back, to the host of that node.
+func (p *prompter) followVotes(f *steering.Facts, t *turnTable, prompt promptFunc) {
+	causes, losing := map[observedTarget]steering.Cause{}, map[string]bool{}
+	for i := range f.Before.Services {
+		s := &f.Before.Services[i]
+		if s.DownBefore(f.Now.Add(-settleTime)) { // in a mass failure, these are many
 			continue
 		}
 
 		for _, c := range s.Votes {
-			key, cause := observedTarget{c.Observer, s.ID}, c.Vote.Cause
-			if !c.Fresh || !callsForProbe(cause) {
+			key, cause := observedTarget{c.Observer, s.ID}, causeToProbe(c.Vote)
+			if !c.Fresh || cause == 0 {
 				continue
 			}
-
 			causes[key] = cause
 			if p.causes[key] == cause {
 				continue
 			}
+
+			isOwn := c.Observer == f.Self.Name
+			if cause.Silent() && !isOwn {
+				losing[c.Observer] = true
+			}
 			for _, id := range t.sameServer(s.Target) {
-				if id != s.ID || c.Observer != self {
+				if id != s.ID || !isOwn {
 					prompt(id, !cause.Silent())
 				}
 			}
 		}
 	}
+
 	p.causes = causes
+	for node := range losing {
+		prompt.atHost(node, f)
+	}
 }
 
-// callsForProbe reports whether a cause is a failure, and no sign that the server has too much to do.
-func callsForProbe(cause steering.Cause) bool {
-	overloaded := cause == steering.CauseSlow || cause == steering.CauseOverdue || cause == steering.CauseRateLimit
-	return cause != 0 && !overloaded
+// causeToProbe returns the failure that other nodes should look for, or 0. A server that has too much to do must get no
+// more probes.
+func causeToProbe(v steering.Vote) steering.Cause {
+	switch {
+	case v.Cause == steering.CauseSlow, v.Cause == steering.CauseOverdue, v.Cause == steering.CauseRateLimit:
+		return 0
+	case v.Cause == 0 && v.State == steering.VoteUp && v.Turning: // it has lost some probes
+		return steering.CausePacketLoss
+	}
+	return v.Cause
 }
 
 // shareWork updates the turns, and prompts probes. f.Before has the newest verdicts.
@@ -163,5 +181,5 @@ func (m *Monitor) shareWork(f *steering.Facts) {
 	turns := newTurnTable(f, m.votes.roster, m.behind)
 	m.turns.Store(turns)
 	m.prompter.followHeartbeats(f, prompt)
-	m.prompter.followVotes(m.self.Name, turns, prompt)
+	m.prompter.followVotes(f, turns, prompt)
 }
