@@ -3202,6 +3202,9 @@ components:
         names_total:
           description: number of these names
           type: integer
+        probe_time:
+          description: 'of this node''s recent probes, while it is slow; "": not slow, or not known'
+          type: string
         ramp:
           anyOf:
             - $ref: '#/components/schemas/Ramp'
@@ -3217,6 +3220,9 @@ components:
           description: start of the verdict
           format: date-time
           type: string
+        slow:
+          description: its pages arrive, but later than the check allows
+          type: boolean
         source:
           description: 'source that gave the address or host; "": none'
           type: string
@@ -3255,6 +3261,8 @@ components:
         - hoster
         - lossy
         - recovering
+        - slow
+        - probe_time
       type: object
     ServiceCounts:
       description: ServiceCounts has the numbers of probed addresses, by verdict. An address counts once for each of its checks.

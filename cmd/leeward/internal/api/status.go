@@ -154,6 +154,17 @@ type Service struct {
 	Hoster     uint32         `json:"hoster"`      // AS number of the failing hoster that explains the verdict; 0: none
 	Lossy      bool           `json:"lossy"`       // it works only in part, and gets clients only if nothing is better
 	Recovering bool           `json:"recovering"`  // it is down, but works again, and waits out its recovery delay
+
+	Slow      bool   `json:"slow"`       // its pages arrive, but later than the check allows
+	ProbeTime string `json:"probe_time"` // of this node's recent probes, while it is slow; "": not slow, or not known
+}
+
+// Slowness describes a slow service, as in "slow (3.1s)".
+func (s *Service) Slowness() string {
+	if s.ProbeTime == "" {
+		return "slow"
+	}
+	return "slow (" + s.ProbeTime + ")"
 }
 
 // Ramp is the gradual return of clients to an uplink that recovered.

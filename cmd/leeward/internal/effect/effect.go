@@ -65,13 +65,34 @@ type target struct {
 }
 
 func (t target) drained() bool { return t.verdict.State == steering.Drained }
-func (t target) healthy() bool { return t.verdict.Usable() && t.flaw == 0 && !t.left && !t.avoided }
 func (t target) passes() bool  { return t.works() && t.verdict.Measured != steering.Unknown }
 func (t target) failed() bool  { return !t.healthy() && !t.drained() }
 
+func (t target) healthy() bool {
+	usable := t.verdict.Usable() && !t.verdict.Slow() && t.flaw == 0
+	return usable && !t.left && !t.avoided
+}
+
 // works reports whether a client that gets the target is served, at least in part.
 func (t target) works() bool {
-	return t.flaw == 0 && (t.verdict.Measured != steering.Down || t.verdict.Recovering())
+	return t.flaw == 0 && (t.verdict.Measured != steering.Down || t.verdict.Recovering() || t.strained())
+}
+
+// strained reports whether clients get their pages, although the probes are answered late, or meet a rate limit.
+func (t target) strained() bool { return t.verdict.Slow() || t.verdict.Limited() }
+
+// hidden reports whether the probes cannot tell if clients reach the target.
+func (t target) hidden() bool { return t.flaw == 0 && t.verdict.Hidden() }
+
+// vouchedFor reports whether a target is hidden, but its own node gets the page.
+func (t target) vouchedFor() bool {
+	getsPage := func(c steering.Counted) bool { return c.Fresh && c.Vote.State != steering.VoteDown }
+	return t.hidden() && slices.ContainsFunc(t.verdict.Votes, getsPage)
+}
+
+// outOfSight reports whether a target is hidden, and gives no sign of life.
+func (t target) outOfSight() bool {
+	return t.hidden() && !t.vouchedFor() && commonFailure(t.verdict).Cause != steering.CauseOverdue
 }
 
 // Of decides the level of each steered name. It adds the zones and ALIAS records that answer SERVFAIL.
@@ -194,13 +215,14 @@ func (r *Report) addUnanswered() {
 	}
 }
 
-// decide returns the level of a group. A target has failed if it is down or lossy and not drained, or if clients stay
-// away from it because of return=manual or because a blind node avoids it. The first row that fits applies:
+// decide returns the level of a group. A target has failed if it is down, lossy or slow and not drained, or if clients
+// stay away from it because of return=manual or because a blind node avoids it. The first row that fits applies:
 //
+//	clients get nothing that is known to work, but a target that may (mayWork)       moved
 //	clients of IPv4 (or of IPv6, if the name has only that) get nothing that works   down
 //	they get the fallback, or failed targets too                                     moved
-//	a target has failed that has clients in calm times                               moved
-//	a standby has failed, or this node reaches no target                             at-risk
+//	a target has failed that has clients in calm times, unless it keeps them         moved
+//	another target has failed, or this node reaches none                             at-risk
 //	a target is drained                                                              maintenance
 //	otherwise                                                                        ok
 //
@@ -232,8 +254,12 @@ func (r *Report) decide(names dnsserver.NameGroup, depth int) group {
 		}
 	}
 
-	moves := func(t target) bool { return t.failed() && !t.reach.Waits(t.run) }
+	moves := func(t target) bool { return t.failed() && !t.reach.Waits(t.run) && !r.keepsClients(t) }
 	switch {
+	case !slices.ContainsFunc(given, target.works) && r.mayWork(main, given):
+		g.level, g.state = api.EffectMoved, mayBeDown
+		g.untested = true
+		return g
 	case !slices.ContainsFunc(given, target.works):
 		g.level, g.state = api.EffectDown, r.howDown(&g)
 		return g
@@ -252,6 +278,22 @@ func (r *Report) decide(names dnsserver.NameGroup, depth int) group {
 
 	g.state, g.on = r.howUp(&g, main, util.Filter(given, target.works))
 	return g
+}
+
+// mayWork reports whether clients get a target that the probes cannot judge. If all targets have vanished with their
+// nodes, that is no excuse: no other node is left to announce the outage.
+func (r *Report) mayWork(reach *steering.Reach, given []target) bool {
+	all := r.targets(reach)
+	return slices.ContainsFunc(given, target.hidden) && util.Count(all, target.outOfSight) < len(all)
+}
+
+// keepsClients reports whether a strained target is still in the answers, because no other is better.
+func (r *Report) keepsClients(t target) bool {
+	if !t.strained() {
+		return false
+	}
+	_, given := r.answer(t.reach)
+	return slices.ContainsFunc(given, func(other target) bool { return other.run == t.run })
 }
 
 func (r *Report) target(reach *steering.Reach, run steering.Run) target {
@@ -467,6 +509,13 @@ func (r *Report) Levels() iter.Seq2[zones.Name, string] {
 			}
 		}
 	}
+}
+
+// ServedAnyway says what the clients of a name without a healthy target get, if that is not known to fail. Otherwise it
+// returns "".
+func (r *Report) ServedAnyway(name zones.Name) string {
+	g, _ := r.find(name)
+	return servedAnyway[g.state]
 }
 
 // Minimum returns min= of a name's policy if that keeps clients from a healthy target, and otherwise 0.

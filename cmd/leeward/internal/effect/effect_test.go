@@ -132,6 +132,7 @@ func TestFirstLine(t *testing.T) {
 		many += steered(fmt.Sprintf("n%03d", i), failover, a, b)
 	}
 
+	const slow = "=slow: over 2s"
 	const ams, lhr, iad = "ams/northway=timeout", "lhr/northway=timeout", "iad/eastlink=timeout"
 	for _, row := range []struct{ records, events, level, text string }{
 		// Addresses.
@@ -147,6 +148,15 @@ func TestFirstLine(t *testing.T) {
 			"www is up, now on 192.0.2.10, 203.0.113.30. 198.51.100.20 fails its check (certificate has expired)"},
 		{two, a + "=lossy;" + b + "=lossy", "moved",
 			"www works only in part, on 192.0.2.10. 192.0.2.10 fails some requests, 198.51.100.20 fails some requests"},
+
+		// Servers whose pages arrive.
+		{two, a + slow, "moved", "www is up, now on 198.51.100.20. 192.0.2.10 is slow"},
+		{two, a + slow + ";" + b + slow, "at-risk",
+			"www is up, but slow, on 192.0.2.10: 192.0.2.10 is slow, 198.51.100.20 is slow"},
+		{two, aRefuses + ";" + b + slow, "moved",
+			"www is up, but slow, on 198.51.100.20. 192.0.2.10 refuses connections, 198.51.100.20 is slow"},
+		{two, a + "=status 429;" + bAnswers503, "at-risk",
+			"www is probably up, on 192.0.2.10: 192.0.2.10 answers the probes with 429, 198.51.100.20 answers 503"},
 
 		// Drains beside failures.
 		{two, a + "=drained;" + aRefuses, "maintenance", "www is on 198.51.100.20 until 04:00 UTC: new disk"},

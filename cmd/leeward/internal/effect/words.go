@@ -36,6 +36,8 @@ var (
 	elsewhere = state(&[2]string{"is up, but has lost servers", "are up, but have lost servers"})
 
 	noStandby   = state(&[2]string{"is up, but has no standby", "are up, but have no standby"})
+	slowOn      = state(&[2]string{"is up, but slow, on WHERE", "are up, but slow, on WHERE"})
+	limitedOn   = state(&[2]string{"is probably up, on WHERE", "are probably up, on WHERE"})
 	mayBeDown   = state(&[2]string{"may be down", "may be down"})
 	lessStandby = state(&[2]string{"is up, but has lost a standby", "are up, but have lost a standby"})
 
@@ -55,6 +57,14 @@ var mixed = map[string]state{
 	api.EffectAtRisk:      lessStandby,
 	api.EffectMaintenance: maintained,
 	api.EffectOK:          up,
+}
+
+// servedAnyway has the texts of Report.ServedAnyway.
+var servedAnyway = map[state]string{
+	upAgain:   "clients get a server that works again; it counts as up after its recovery delay",
+	slowOn:    "clients get their pages, but slowly",
+	limitedOn: "clients get a server that limits the rate of the probes",
+	mayBeDown: "the probes cannot tell whether clients reach their server",
 }
 
 // A line must fit the screen of a phone.
@@ -89,6 +99,10 @@ func (r *Report) howUp(g *group, main *steering.Reach, given []target) (state, [
 		return onDrained, on
 	case g.level == api.EffectMaintenance:
 		return isOn, on
+	case first.verdict.Slow():
+		return slowOn, r.places(given)
+	case first.verdict.Limited():
+		return limitedOn, r.places(given)
 	case g.level == api.EffectAtRisk && len(r.places(healthy)) > len(on):
 		return lessStandby, nil
 	case g.level == api.EffectAtRisk:
@@ -232,7 +246,7 @@ func (r *Report) causes(groups []*group) string {
 			for _, t := range util.Filter(g.absent, wanted) {
 				if name := r.culprit(t); !seen[name] && !g.onlyFollows(t) {
 					if seen[name] = true; len(list) < mostCauses {
-						list = append(list, name+" "+cause(name, t))
+						list = append(list, name+" "+r.cause(t))
 					}
 				}
 			}
@@ -274,10 +288,8 @@ func (r *Report) culprit(t target) string {
 		}
 	}
 
-	for _, name := range n.UpstreamsOf(t.run.Uplink) {
-		if v.Upstreams[slices.Index(n.Upstreams(), name)].State == steering.UpstreamFailing && !t.drained() {
-			return "upstream " + name
-		}
+	if name := r.failingUpstream(t); name != "" {
+		return "upstream " + name
 	}
 	if colo := n.ColoOf(t.run.Uplink); len(n.Colos()[colo].Uplinks) == 1 || v.Colo(n, colo) >= steering.Down {
 		return "colo " + n.ColoName(t.run.Uplink)
@@ -285,17 +297,38 @@ func (r *Report) culprit(t target) string {
 	return "uplink " + n.UplinkName(t.run.Uplink)
 }
 
-// cause says what is wrong with a target. culprit is the subject of the sentence.
-func cause(culprit string, t target) string {
+// failingUpstream returns the upstream that has taken the uplink of a target out of service, or "".
+func (r *Report) failingUpstream(t target) string {
+	n, v := r.facts.View.Network, r.facts.View.Verdicts
+	if t.drained() || v.On(t.reach, steering.Run{Uplink: t.run.Uplink}).Usable() {
+		return ""
+	}
+
+	for _, name := range n.UpstreamsOf(t.run.Uplink) {
+		if v.Upstreams[slices.Index(n.Upstreams(), name)].State == steering.UpstreamFailing {
+			return name
+		}
+	}
+	return ""
+}
+
+// cause says what is wrong with a target. Its culprit is the subject of the sentence.
+func (r *Report) cause(t target) string {
 	switch {
 	case t.drained():
 		return "is drained"
-	case strings.HasPrefix(culprit, "upstream ") && t.verdict.Measured == steering.Down:
+	case r.failingUpstream(t) != "" && t.verdict.Measured == steering.Down:
 		return "is down"
 	case t.left:
 		return "works again, and waits for: " + api.ReturnCommand(t.reach.ManualName())
 	case t.avoided:
 		return "does not answer this node, whose own line may be at fault"
+	case t.verdict.Slow():
+		return "is slow"
+	case t.verdict.Limited():
+		return "answers the probes with 429"
+	case t.vouchedFor():
+		return "answers its own node, but no other"
 	case t.verdict.Usable():
 		return "cannot be resolved"
 	case t.verdict.Recovering():
@@ -304,12 +337,31 @@ func cause(culprit string, t target) string {
 		return "fails some requests"
 	}
 
-	detail := steering.CommonCause([]*steering.Verdict{t.verdict})
-	if status, ok := strings.CutPrefix(detail, "status "); ok {
-		return "answers " + status
+	switch failure := commonFailure(t.verdict); {
+	case failure.Cause == 0:
+		return "is down"
+	case failure.Status != 0:
+		return fmt.Sprint("answers ", failure.Status)
+	case failure.Cause == steering.CauseTimeout:
+		return "does not answer"
+	case failure.Cause == steering.CauseOverdue:
+		return "has not sent its page yet"
+	case failure.Cause == steering.CauseRefused:
+		return "refuses connections"
+	default:
+		return "fails its check (" + failure.Detail + ")"
 	}
-	verbs := map[string]string{"": "is down", "timeout": "does not answer", "connection refused": "refuses connections"}
-	return cmp.Or(verbs[detail], "fails its check ("+detail+")")
+}
+
+// commonFailure returns a vote with the most frequent failure of a verdict, or the zero value.
+func commonFailure(v *steering.Verdict) steering.Vote {
+	detail := steering.CommonCause([]*steering.Verdict{v})
+	for _, c := range v.Votes {
+		if c.Vote.Detail == detail {
+			return c.Vote
+		}
+	}
+	return steering.Vote{}
 }
 
 // maintenance returns the end and the reason of the drain that affects some groups and lasts longest.

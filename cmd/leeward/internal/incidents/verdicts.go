@@ -115,7 +115,7 @@ func stillFails(v *steering.Verdict) bool {
 	if len(bad) == 0 {
 		return v.Loss > 0 // votes do not show the packet loss of an uplink
 	}
-	return 2*util.Count(bad, func(c steering.Counted) bool { return c.Vote.Detail != "" }) > len(bad)
+	return 2*util.Count(bad, func(c steering.Counted) bool { return c.Vote.Cause != 0 }) > len(bad)
 }
 
 // linkState is the measured state of an uplink. Except for unknown, the better of two states has the lower value.

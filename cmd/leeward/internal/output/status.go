@@ -358,7 +358,11 @@ func (show StatusParts) printServices(out *Screen, s api.Status) {
 		if v.Colo != "" {
 			what += " " + uplinkName(v.Colo, v.Upstreams)
 		}
-		t.Row(what, VerdictCell(v.Verdict, v.Stale), Time(v.Since), v.Reason)
+		verdict := VerdictCell(v.Verdict, v.Stale)
+		if v.Slow && v.Verdict == steering.AtRisk && !v.Stale {
+			verdict = Coloured{v.Slowness(), verdictColours[v.Verdict]}
+		}
+		t.Row(what, verdict, Time(v.Since), v.Reason)
 		if show.Votes {
 			printVotes(t, v.Votes)
 		}

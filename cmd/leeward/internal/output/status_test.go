@@ -218,3 +218,11 @@ func TestNoVoterIsReached(t *testing.T) {
 		t.Error(out.String())
 	}
 }
+
+func TestStatusOfSlowServer(t *testing.T) {
+	slow := api.Service{Address: "192.0.2.1", Verdict: steering.AtRisk, Slow: true, ProbeTime: "3.1s"}
+	got := onScreen(StatusParts{}, api.Status{Services: []api.Service{slow}})
+	if !strings.Contains(got, "slow (3.1s)") {
+		t.Error(got)
+	}
+}

@@ -68,7 +68,7 @@ func (c *Customer) Status() api.Status {
 
 	byID := func(a, b *steering.ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) }
 	all := slices.Values(slices.SortedFunc(maps.Values(verdicts), byID))
-	st.Services, st.ServiceCounts = services(c.view, all, c.part.NameServices)
+	st.Services, st.ServiceCounts = c.control.services(c.view, all, c.part.NameServices)
 	for i := range st.Services {
 		st.Services[i].Votes = []api.Vote{} // they name the nodes
 	}

@@ -90,6 +90,10 @@ func nameProblems(f *api.Findings, st api.Status, effects *effect.Report) {
 			f.Users("%s: fewer than min=%d addresses are up", name, least)
 			continue
 		}
+		if words := effects.ServedAnyway(derive.Name(n.Name)); words != "" {
+			f.Users("%s: %s", name, words)
+			continue
+		}
 		found := f.Users("%s: no %s is up, %s", name, n.Unit(), n.Answer())
 		if len(healthy) > 0 && !n.ByAddress {
 			found.Do("if no colo of a name is up, add an address in one of these: %s", firstOf(healthy))

@@ -25,7 +25,7 @@ var worstFirst = []steering.State{steering.Down, steering.AtRisk, steering.Drain
 
 // services returns the verdicts on the addresses that are probed for check= policies, and their numbers. name
 // fills in the names that use them.
-func services(
+func (c *Control) services(
 	view *dnsserver.View, all iter.Seq[*steering.ServiceVerdict], name func(map[steering.TargetID]*dnsserver.ServiceNames),
 ) ([]api.Service, api.ServiceCounts) {
 	var byState [steering.Drained + 1][]*steering.ServiceVerdict
@@ -60,6 +60,9 @@ func services(
 		if s.Silent() && view.Verdicts.Hoster(s.Site.ASN) != nil {
 			shown.Hoster = s.Site.ASN
 		}
+		if shown.Slow {
+			shown.ProbeTime = c.probeTime(s.ID)
+		}
 		list = append(list, shown)
 	}
 	slices.SortStableFunc(list, func(a, b api.Service) int {
@@ -68,13 +71,21 @@ func services(
 	return list, counts
 }
 
+// probeTime returns how long this node's recent probes of a service took, or "".
+func (c *Control) probeTime(id steering.TargetID) string {
+	if took := c.Health.ProbeTime(id); took > 0 {
+		return util.Seconds(took)
+	}
+	return ""
+}
+
 func service(n *steering.Network, s *steering.ServiceVerdict, names *dnsserver.ServiceNames) api.Service {
 	shown := api.Service{
 		Check: s.Check, Address: s.Label(), Host: s.Host != "", Source: s.Source(),
 		Colo: n.ColoName(s.Uplink), Upstreams: util.NotNil(n.UpstreamsOf(s.Uplink)),
 		Verdict: s.State, Measured: s.Measured, Reason: s.Reason, Since: s.Since.Truncate(time.Second), Stale: s.Stale,
 		Names: util.NotNil(names.First), NamesTotal: names.Total, ByAddress: names.ByAddress, Ramp: ramp(s.Ramp), Votes: []api.Vote{},
-		Lossy: s.Lossy, Recovering: s.Recovering(),
+		Lossy: s.Lossy, Recovering: s.Recovering(), Slow: s.Slow(),
 	}
 	for _, counted := range s.Votes {
 		shown.Votes = append(shown.Votes, vote(counted, s.Label()))
@@ -113,7 +124,8 @@ const doubtTheChecks = "repair a server now. If the servers work, only the check
 
 // allChecksFail reports that all addresses fail their checks. Then the check is often wrong.
 func allChecksFail(f *api.Findings, st api.Status) {
-	all, anyWorks := st.ServiceCounts, slices.ContainsFunc(st.Services, func(s api.Service) bool { return s.Recovering })
+	all := st.ServiceCounts
+	anyWorks := slices.ContainsFunc(st.Services, func(s api.Service) bool { return s.Recovering || s.Slow })
 	if all.Total > 1 && all.Down == all.Total && st.Names.Unhealthy == st.Names.Total && !anyWorks {
 		f.Cause("all %s fail their checks", checked(st)).Do(doubtTheChecks)
 	}
@@ -153,6 +165,10 @@ func serviceProblems(f *api.Findings, st api.Status) {
 		}
 		if s.Recovering {
 			f.Cause("%s: %s works again, and waits out its recovery delay", names, s.Address)
+			continue
+		}
+		if s.Slow {
+			f.Cause("%s: %s is %s", names, s.Address, s.Slowness()).Do("check the load of the server %s", s.Address)
 			continue
 		}
 		found := f.Cause("%s: %s is %s: %s", names, s.Address, s.Verdict, s.Reason)

@@ -31,7 +31,7 @@ func (c *Control) Status() api.Status {
 		st.Strangers, st.Blind, st.Alone = view.Verdicts.Strangers, view.Verdicts.Blind, view.Verdicts.Alone
 		st.Colos, st.Upstreams = colos(view.Network, view.Verdicts), upstreams(view.Network, view.Verdicts)
 		name := func(of map[steering.TargetID]*dnsserver.ServiceNames) { c.Server.NameServices(view, of) }
-		st.Services, st.ServiceCounts = services(view, view.Verdicts.AllServices(), name)
+		st.Services, st.ServiceCounts = c.services(view, view.Verdicts.AllServices(), name)
 	}
 	st.Effect, st.Names = effects.All(), withLevels(c.Server.Names("", api.ListedFirst), effects)
 	st.Outside = c.Zones.Hosts.Status()

@@ -2,12 +2,14 @@ package daemon
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/util"
 )
 
 // delayNotifications gives the check and the webhook the times that leeward init writes.
@@ -57,6 +59,43 @@ func TestWorldWithDelay(t *testing.T) {
 				}
 				if levels != nil && w.referee.notes[0].Sent.Sub(w.zero) > begin+time.Minute {
 					t.Error("no alarm within a minute")
+				}
+			})
+		})
+	}
+}
+
+// The first line says DOWN only if visitors get no page, and the findings agree with it.
+func TestWorldSaysWhatVisitorsGet(t *testing.T) {
+	for n, row := range []struct{ events, want string }{
+		{"5s 60s reject a\n10s 60s reject b", "answers its own node, but no other"},
+		{"5s 60s late a\n5s 60s late b", "is up, but slow"},
+		{"5s 60s limit a\n5s 60s limit b", "is probably up"},
+		{"5s 60s host a\n20s 60s error b", "may be down"},
+		{"5s 43s error a\n5s 60s error b", "is up again"},
+		{"5s 60s hang a\n5s 60s hang b", "DOWN"},
+	} {
+		t.Run(row.want, func(t *testing.T) {
+			if n > 1 {
+				testenv.Long(t)
+			}
+
+			inWorld(t, mustParse(t, twoNodes+"\n"+row.events), 1, func(w *world) {
+				w.planAll()
+
+				var lines []string
+				for at := 45 * time.Second; at < time.Minute; at += lookStep {
+					w.runUntil(at)
+					status := w.nodes["b"].status()
+					lines = util.AppendNew(lines, status.Effect.Text)
+
+					noneUp := strings.Contains(fmt.Sprint(status.Problems), "no address is up")
+					if noneUp != (status.Effect.Level == api.EffectDown) {
+						t.Errorf("%q contradicts %q", status.Effect.Text, status.Problems)
+					}
+				}
+				if !strings.Contains(fmt.Sprint(lines), row.want) {
+					t.Errorf("the first lines are %q", lines)
 				}
 			})
 		})

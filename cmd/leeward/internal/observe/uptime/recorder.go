@@ -169,6 +169,7 @@ func (r *Recorder) publicKeys() map[key]bool {
 type condition struct {
 	state, measured          steering.State
 	lossy, stale, recovering bool
+	slow, limited, hidden    bool
 }
 
 // findChanged returns the services whose trouble has changed since the last tick, and whether an uplink has changed.
@@ -176,7 +177,11 @@ func (r *Recorder) findChanged(verdicts *steering.Verdicts) (changed map[key]boo
 	before, changed := r.troubled, map[key]bool{}
 	r.troubled = map[key]condition{}
 	differs := func(k key, v *steering.Verdict) bool {
-		r.troubled[k] = condition{v.State, v.Measured, v.Lossy, v.Stale, v.Recovering()}
+		r.troubled[k] = condition{
+			v.State, v.Measured,
+			v.Lossy, v.Stale, v.Recovering(),
+			v.Slow(), v.Limited(), v.Hidden(),
+		}
 		return r.troubled[k] != before[k]
 	}
 

@@ -64,6 +64,9 @@ const consequences = {
 }
 
 function consequence({ health, level, cause, healthy_colos: good }) {
+  if (health === 'failing-open' && level !== 'down' && !good.length) {
+    return notice(levels[level].tone, 'No target counts as up, but clients get one that may well work.')
+  }
   const words = `${good.length ? 'Too few targets are' : 'No target is'} up${cause && `: ${cause}`}. `
   return consequences[health] && notice(levels[level].tone, h('b', null, words), consequences[health])
 }

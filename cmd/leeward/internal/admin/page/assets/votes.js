@@ -24,7 +24,8 @@ function remarks(u) {
   const list = [
     u.stale && 'stale',
     u.measured && u.measured !== u.verdict && `measured ${label(u.measured)}`,
-    u.lossy && `lossy: ${percent(u.failing)} fail`,
+    u.slow && (u.probe_time ? `slow: pages take ${u.probe_time}` : 'slow'),
+    u.lossy && !u.slow && `lossy: ${percent(u.failing)} fail`,
     u.families && `IPv4 ${label(u.families.ipv4)}, IPv6 ${label(u.families.ipv6)}`,
     u.ramp && `${u.ramp.back} % of clients back`,
   ].filter(Boolean)
