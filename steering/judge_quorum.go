@@ -497,7 +497,7 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 		case cause.Cause == 0:
 			grade = gradeRecovering
 		case len(reaching) == 1 && reaching[0].fromItself && (cause.Silent() || cause.Cause == CauseRefused) &&
-			t.state == Down:
+			t.state == Down && cause.Cause != CauseOverdue:
 			grade = gradeHidden
 			if len(t.counted) > 2 && cause.Silent() { // several paths are unlikely to fail together
 				grade = gradeSilent

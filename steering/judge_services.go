@@ -35,6 +35,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 	drains, inherited := f.drainedAddresses(), inheritedVerdicts(v, f)
 	notable := v.notableServices(b, f, drains, inherited)
 	v.Services = make([]ServiceVerdict, len(notable))
+	ownLoss := f.hasLossyHost()
 
 	for i, s := range notable {
 		if b.keeps(s.ID) {
@@ -70,7 +71,7 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 			verdict.Since = f.Now // this node has discarded its vote, and probes again
 		}
 		overdue := verdict.Measured == Unknown && f.Now.Sub(verdict.Since) >= FirstAnswer
-		if overdue && f.Pending != nil && f.Pending(s.ID) {
+		if overdue && f.Pending != nil && f.Pending(s.ID) && !ownLoss {
 			verdict.unreached = true
 		}
 
@@ -90,6 +91,18 @@ func (v *Verdicts) judgeServices(b *ballot, f *Facts) {
 	} else if len(f.Services) <= fewServices {
 		v.doubtServices(f)
 	}
+}
+
+// hasLossyHost reports whether packets to this node's host are known to get lost. Then a late first answer says nothing
+// about another server.
+func (f *Facts) hasLossyHost() bool {
+	for i := range f.Before.listedServices() {
+		s := &f.Before.Services[i]
+		if s.losesRequests() && !s.answers && slices.Contains(f.Addresses[f.Self.Name], s.Addr) {
+			return true
+		}
+	}
+	return false
 }
 
 // doubtServices asks for more probes where another node has just found loss: at that service, and at the host of

@@ -37,6 +37,8 @@ func voteFor(id TargetID, word string) Vote {
 		return Vote{Target: id, State: VoteDown, Turning: true}
 	case "lossy":
 		return Vote{Target: id, State: VoteLossy, Detail: "timeout"}
+	case "slow":
+		return Vote{Target: id, State: VoteLossy, Detail: "slow: over 2s"}
 	case "mending":
 		return Vote{Target: id, State: VoteLossy}
 	}

@@ -75,7 +75,7 @@ func (v *Verdicts) findTrust(f *Facts) (blind map[string]bool) {
 		before := cmp.Or(f.Before, v).trust[name]
 		for family, s := range own {
 			other := &own[1-family]
-			s.borrowWitnesses(other)
+			s.borrowWitnesses(other, before[family])
 			both[family] = v.trustOf(&s, other, before[family])
 			lost := both[family].blind || s.family == ipv6 && both[family].doubtful && !s.hearsAny() // IPv4 is safer
 			both[family].unplugged = lost && own[family].failsAlone(other, both[family].since, f) ||
@@ -320,7 +320,8 @@ func (v *Verdicts) doubtWrongAnswer(t *Target, c *Counted, votes []Counted, f *F
 
 	c.doubted, c.Doubt = true, fmt.Sprintf("only node %s gets %q", c.Observer, answer.Detail)
 	reached := slices.ContainsFunc(votes, func(c Counted) bool {
-		return c.Fresh && c.Vote.State == VoteUp && !c.Vote.answered()
+		getsPages := c.Vote.State == VoteUp || (limited && t.Uplink == NoUplink && c.Vote.State == VoteLossy)
+		return c.Fresh && getsPages && !c.Vote.answered()
 	})
 	if proved || reached {
 		v.defects[key] = v.now
@@ -528,10 +529,12 @@ func (s *survey) reaches() bool {
 }
 
 // borrowWitnesses gives a family without witnesses those of the other if they all fail, unless they are dead, or that
-// family fails alone.
-func (s *survey) borrowWitnesses(other *survey) {
+// family fails alone. At the end of a loss, one family always recovers a moment before the other.
+func (s *survey) borrowWitnesses(other *survey, before trust) {
 	dead := other.reaches() && !slices.ContainsFunc(other.witnesses, Vote.worksAgain)
-	if s.witnesses == nil && other.lacksWitnesses() && !dead && (len(other.accusers) == 0 || len(s.accusers) > 0) {
+	recovers := before.witnessed && slices.ContainsFunc(s.losses, loss.isLosing)
+	alone := len(other.accusers) > 0 && len(s.accusers) == 0 && !recovers
+	if s.witnesses == nil && other.lacksWitnesses() && !dead && !alone {
 		s.witnesses = other.witnesses
 	}
 }

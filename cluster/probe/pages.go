@@ -46,6 +46,8 @@ type request struct {
 	sampled  bool // it has counted for the sample of its port
 }
 
+func (r *request) handshake() time.Duration { return r.at.Sub(r.probe.at) - (r.lag - r.probe.lag) }
+
 // pageLoad says for how long the last request has kept a worker.
 type pageLoad uint8
 
@@ -214,10 +216,8 @@ func (s *scheduler) lookAtRequest(w *watch, now time.Time) {
 
 	waited := now.Sub(r.at) - (s.lag.total() - r.lag)
 	g.waited = g.givenUp + waited
-	if !r.detached {
-		r.detached = true
-		w.inFlight--
-		s.updateVote(w, finishedProbe{result: result{order: r.probe.order, outcome: void}}, now)
+	if !r.detached && r.handshake()+waited >= connectLimit {
+		s.detach(w, r, now)
 	}
 	if waited > w.check.Timeout && !r.sampled {
 		r.sampled = true
@@ -227,6 +227,19 @@ func (s *scheduler) lookAtRequest(w *watch, now time.Time) {
 	s.publishHistory(w, now)
 	s.scheduleLook(w, lookEvery, now)
 	s.reschedule(w, now)
+}
+
+// detach lets later probes count without a request. If lost packets have made it miss its timeout, it is a lost probe.
+func (s *scheduler) detach(w *watch, r *request, now time.Time) {
+	r.detached = true
+	w.inFlight--
+
+	counted := result{order: r.probe.order, outcome: void}
+	if w.check.Timeout <= connectLimit && (w.losesPackets() || r.handshake() >= firstRepeat) {
+		counted.outcome, counted.failure = failed, timeout
+		w.pages.lineLoss = true
+	}
+	s.updateVote(w, finishedProbe{result: counted}, now)
 }
 
 // scheduleLook makes sure that the scheduler looks at a watch while its probes run.

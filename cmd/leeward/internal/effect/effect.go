@@ -304,7 +304,9 @@ func (r *Report) target(reach *steering.Reach, run steering.Run) target {
 	}
 	if r.unreached(t) && t.healthy() {
 		t.avoided = slices.ContainsFunc(reach.Runs(), func(other steering.Run) bool {
-			return v.On(reach, other).Usable() && !r.unreached(target{verdict: v.On(reach, other)})
+			instead := v.On(reach, other)
+			isPreferred := t.verdict.Unreached() && !instead.Unreached()
+			return instead.Usable() && (isPreferred || !r.unreached(target{verdict: instead}))
 		})
 	}
 	if reach.ManualName() != "" && t.healthy() {

@@ -75,6 +75,13 @@ func (n *Notifications) Problems() (list []string) {
 	return list
 }
 
+// Poke lets the senders look for news at once.
+func (n *Notifications) Poke() {
+	for _, sender := range *n.senders.Load() {
+		sender.Poke()
+	}
+}
+
 // Count calls visit() for each target and result, with the number of notifications.
 func (n *Notifications) Count(visit func(notification.Count, uint64)) { n.counts.Visit(visit) }
 
@@ -150,9 +157,7 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 				}
 			}
 
-			for _, sender := range senders {
-				sender.Poke()
-			}
+			n.Poke()
 		}
 	})
 	return func() {
@@ -418,7 +423,8 @@ func (r *Recorder) sentKeys(prefix string) (keys []string) {
 // mayEnd leaves the end of a warning to its sender while that lives, because other nodes may not probe the address.
 func mayEnd(key, node string, sent []cluster.Note, alive []string) bool {
 	byOther := func(n cluster.Note) bool { return n.Key == key && n.Issuer != node && slices.Contains(alive, n.Issuer) }
-	return strings.Contains(key, " certificate-") && !slices.ContainsFunc(sent, byOther)
+	isWarning := strings.Contains(key, " certificate-") || strings.Contains(key, " loss-")
+	return isWarning && !slices.ContainsFunc(sent, byOther)
 }
 
 func (n *Notifications) noteSent(key string) error {

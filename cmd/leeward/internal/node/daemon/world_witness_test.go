@@ -42,8 +42,9 @@ func TestWorldWithoutWitnessIsWeak(t *testing.T) {
 func TestWorldNotifiesLossBetweenNodes(t *testing.T) {
 	testenv.Long(t)
 	for story, want := range map[string]int{
-		"\n5s 80s link a share=25":  1,
-		"\n5s 240s link a share=25": 1,
+		"\n5s 80s link a share=25":           1,
+		" with=init\n5s 80s link a share=25": 1,
+		"\n5s 240s link a share=25":          1,
 
 		"\n5s 15s link a share=25\n95s 15s link a share=25\n185s 15s link a share=25": 0,
 

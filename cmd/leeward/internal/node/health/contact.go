@@ -91,7 +91,7 @@ func (m *Monitor) steeredAnswers() (sum uint64) {
 func (m *Monitor) watchQueries() *dnsserver.Contact {
 	remote, anyone := m.queries.AskedOver()
 	m.watchContact(remote, anyone)
-	if m.needsQueryWitness() {
+	if m.hasBothFamilies() {
 		if m.queryWitness.note(remote, m.votes.missesHost(), m.now()) {
 			m.prober.Forget(m.queryWitness.lost)
 		}

@@ -35,6 +35,7 @@ type Monitor struct {
 	closed   atomic.Pointer[[]dnsPort]      // see WatchPorts
 
 	turns     atomic.Pointer[turnTable]
+	listed    atomic.Pointer[[]netip.Addr] // own, for other goroutines
 	witnesses atomic.Pointer[[]steering.Witness]
 	probesOf  atomic.Pointer[map[steering.TargetID][]steering.Target] // by host
 
@@ -88,6 +89,7 @@ func (m *Monitor) Configure(next *settings.Settings) {
 	}
 
 	m.own = ownAddresses(cfg)
+	m.listed.Store(new(m.own))
 	m.queries = dnsserver.NewContact(m.own)
 	m.meter.Load().Stop()
 	meter := coloload.NewMeter(network, cfg.Node.Colo, time.Duration(cfg.Steering.TTL.Max)*time.Second)
@@ -256,10 +258,20 @@ func (m *Monitor) witnessProblems(f *api.Findings) {
 	}
 
 	for _, w := range *m.witnesses.Load() {
+		if !m.hasFamilyOf(w.Addr.Addr()) {
+			continue
+		}
 		if vote, ok := prober.Vote(w.ID); ok && vote.State == steering.VoteDown && vote.Cause != 0 {
 			f.Warn("witness %s does not answer since %s (%s), so it cannot show whether this node is cut off",
 				w.Addr, util.Clock(vote.Since, time.Now()), vote.Detail).
 				Do("if this stays, replace it in steering.witnesses by an address that answers")
 		}
 	}
+}
+
+// hasFamilyOf reports whether this host may be able to reach an address. All nodes list the same witnesses, even if only
+// some have IPv6.
+func (m *Monitor) hasFamilyOf(addr netip.Addr) bool {
+	listed := *m.listed.Load()
+	return len(listed) == 0 || slices.ContainsFunc(listed, func(a netip.Addr) bool { return a.Is4() == addr.Is4() })
 }

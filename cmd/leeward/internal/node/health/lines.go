@@ -34,7 +34,7 @@ func (m *Monitor) hasWitness() bool {
 	prober := m.running.Load()
 	return prober != nil && slices.ContainsFunc(*m.witnesses.Load(), func(w steering.Witness) bool {
 		vote, voted := prober.Vote(w.ID)
-		return voted && vote.State != steering.VoteDown || prober.Pending(w.ID)
+		return (voted && vote.State != steering.VoteDown) || prober.Pending(w.ID)
 	})
 }
 
@@ -61,11 +61,15 @@ const (
 // LossWatch notices lasting loss between two nodes for which no server is blamed.
 type LossWatch struct {
 	monitor *Monitor
+	changed func()
 	lasts   atomic.Bool
 }
 
-// NewLossWatch returns a watch on the verdicts of a monitor. It starts nothing.
-func NewLossWatch(m *Monitor) *LossWatch { return &LossWatch{monitor: m} }
+// NewLossWatch returns a watch on the verdicts of a monitor. It starts nothing. Run calls changed when lasting loss
+// begins or ends.
+func NewLossWatch(m *Monitor, changed func()) *LossWatch {
+	return &LossWatch{monitor: m, changed: changed}
+}
 
 // Run watches until the context ends.
 func (w *LossWatch) Run(ctx context.Context) error {
@@ -78,7 +82,10 @@ func (w *LossWatch) Run(ctx context.Context) error {
 		} else if now.Sub(last) > lossPause {
 			seen = 0
 		}
-		w.lasts.Store(seen >= lastingLoss)
+		lasts := seen >= lastingLoss
+		if w.lasts.Swap(lasts) != lasts {
+			w.changed()
+		}
 	}
 	return nil
 }

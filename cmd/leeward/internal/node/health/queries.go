@@ -11,7 +11,7 @@ import (
 // togetherTime is how soon after the last query a host must fall silent to suggest a common cause.
 const togetherTime = 10 * time.Second
 
-// queryWitness lets queries stand in for a witness of IPv4. If steady queries over IPv4 stop while those over IPv6 go
+// queryWitness lets queries serve as a witness of IPv4. If steady queries over IPv4 stop while those over IPv6 go
 // on, this node has lost its IPv4. A quiet zone shows nothing, and needs real witnesses.
 type queryWitness struct {
 	from, to time.Time // the last span in which queries came over IPv4 as regularly as heartbeats
@@ -53,11 +53,8 @@ func (q *queryWitness) vote() (steering.Vote, bool) {
 	return steering.QueryVote(q.lost), !q.lost.IsZero()
 }
 
-// needsQueryWitness reports whether this host has both families, and no witness of IPv4.
-func (m *Monitor) needsQueryWitness() bool {
-	isIPv4 := func(w steering.Witness) bool { return w.Addr.Addr().Is4() }
-	return slices.ContainsFunc(m.own, netip.Addr.Is4) && slices.ContainsFunc(m.own, netip.Addr.Is6) &&
-		!slices.ContainsFunc(m.in.Network.Witnesses(), isIPv4)
+func (m *Monitor) hasBothFamilies() bool {
+	return slices.ContainsFunc(m.own, netip.Addr.Is4) && slices.ContainsFunc(m.own, netip.Addr.Is6)
 }
 
 // missesHost reports whether a vote of this node has fallen by silence, or is about to.

@@ -12,6 +12,9 @@ import (
 // At a long interval, nodes share the work on a web server. They take turns, and each probes at once when another finds
 // a failure, or when the heartbeat of the server's own node stops or returns.
 
+// mostShared is the number of checks up to which the addresses of a server take turns. With more, probe.MaxRate decides.
+const mostShared = 100
+
 // turnTable has this node's place among those that probe each bucket. It is immutable.
 type turnTable struct {
 	buckets  [steering.Buckets]struct{ others, earlier uint16 } // nodes that probe it
@@ -69,6 +72,9 @@ func (t *turnTable) sameServer(target steering.Target) (list []steering.TargetID
 		}
 
 		services := t.verdicts.ServicesAt(steering.PlaceOfAddress(addr))
+		if len(services) > mostShared {
+			continue
+		}
 		at := slices.IndexFunc(services, func(s *steering.Service) bool { return s.Check == target.Check })
 		if at >= 0 {
 			list = append(list, services[at].ID)

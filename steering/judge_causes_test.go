@@ -1,0 +1,104 @@
+package steering
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+)
+
+const (
+	slowPage    = "slow" // see voteFor
+	overduePage = "slow: no page before the timeout"
+)
+
+func TestReleasedDetailsHaveCauses(t *testing.T) {
+	for detail, want := range map[string]Vote{
+		"":                                       {},
+		"timeout":                                {Cause: CauseTimeout},
+		"192.0.2.1 port 80 unreachable":          {Cause: CauseTimeout},
+		"a.example port 443 seems unreachable":   {Cause: CauseTimeout},
+		"no IPv6 route":                          {Cause: CauseNoRoute},
+		"refused by a router, 192.0.2.1":         {Cause: CauseNoRoute},
+		"slow: packets are lost":                 {Cause: CausePacketLoss},
+		overduePage:                              {Cause: CauseOverdue},
+		"slow: over 2s":                          {Cause: CauseSlow},
+		"connection refused":                     {Cause: CauseRefused},
+		"2001:db8::1 port 80 refuses":            {Cause: CauseRefused},
+		"status 429":                             {Cause: CauseRateLimit, Status: 429},
+		"status 502":                             {Cause: CauseWrongAnswer, Status: 502},
+		"certificate has expired":                {Cause: CauseCertificate},
+		"the certificate is not for servers":     {Cause: CauseWrongAnswer},
+		"the program ended with exit status 429": {Cause: CauseWrongAnswer},
+	} {
+		want.Detail = detail
+		if got := (Vote{Detail: detail}).Typed(); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
+
+// Works, slow, cannot tell, fails: of any two servers, clients get the earlier one. A slow one beats the fallback.
+func TestOrderOfServers(t *testing.T) {
+	order := []string{"up", slowPage, overduePage, "status 502"}
+	for more, usable := range map[string]int{"": len(order), "; fallback=203.0.113.99": 2, "; empty=closed": 2} {
+		w := newSteeredName(t, "policy=failover; order=192.0.2.1,192.0.2.2"+more, "192.0.2.1 192.0.2.2")
+		for i, better := range order[:usable] {
+			for _, worse := range order[i+1:] {
+				v := Judge(w.network, w.factsOf(worse, better))
+				if got := w.answer(w.client(paris), v); got != "192.0.2.2" {
+					t.Errorf("%q before %q%s: got %s", worse, better, more, got)
+				}
+			}
+		}
+	}
+}
+
+func TestServerOutOfSightBeatsFailingOne(t *testing.T) {
+	w := newSteeredName(t, "policy=failover; order=192.0.2.1,192.0.2.2", "192.0.2.1 192.0.2.2")
+	f := w.factsOf("status 503", "timeout")
+	f.Self.Name = f.Sheets[0].Sheet.Observer
+	f.Addresses = map[string][]netip.Addr{f.Self.Name: nil, "lost": nil}
+	if got := w.answer(w.client(paris), Judge(w.network, f)); got != "192.0.2.2" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestLatePageOfOneNodeMovesNobody(t *testing.T) {
+	for votes, want := range map[[2]string]State{
+		{overduePage, "up"}:        Up,
+		{slowPage, "up"}:           Up,
+		{overduePage, slowPage}:    AtRisk,
+		{overduePage, overduePage}: Down,
+		{"timeout", "up"}:          Down,
+	} {
+		_, of := judgeAddresses(siteNetwork(t), nil, "192.0.2.10", "1: "+votes[0], "2: "+votes[1])
+		if of[0].State != want || of[0].Slow() != (want == AtRisk) {
+			t.Errorf("%q: %s: %s", votes, of[0].State, of[0].Reason)
+		}
+	}
+}
+
+// The node in colo a always reaches it. The node in colo e is heard all the time.
+func TestMissingVoteImprovesNoVerdict(t *testing.T) {
+	n := siteNetwork(t)
+	id := n.targets[0].ID
+	f := Facts{Upgraded: true, Stale: time.Second, Now: testNow}
+
+	var states []string
+	for _, word := range []string{"timeout", "timeout", "", "", "up"} {
+		outside := &Sheet{Observer: "e", Colo: "e"}
+		if word != "" {
+			outside.Votes = []Vote{voteFor(id, word)}
+		}
+		inside := &Sheet{Observer: "a", Colo: "a", Votes: []Vote{{Target: id}}}
+		f.Sheets = []Heard{{Sheet: inside, Losses: &Losses{}}, {Sheet: outside, Losses: &Losses{}}}
+		f.Now = f.Now.Add(10 * time.Second)
+		f.Before = Judge(n, f)
+		states = append(states, f.Before.Uplinks[0].State.String())
+	}
+
+	if got := strings.Join(states, " "); got != "down down down down up" {
+		t.Error(got)
+	}
+}
