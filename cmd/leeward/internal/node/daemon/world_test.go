@@ -216,16 +216,12 @@ func TestWorldTwins(t *testing.T) {
 	for _, row := range []struct{ excuse, setup, node, world, twin string }{
 		{unseen, "servers=ab nodes=a policy=failover", "a", "5s 60s firewall a", ""},
 		{unseen, "servers=ab nodes=h ipv6=ab policy=all", "h", "5s 60s error a", "5s 60s error a ipv4"},
-		{either, two, "b", "5s 60s ipv4 a", "5s 60s ipv4 b"},
-		{either, "servers=ab nodes=ab ipv6=a policy=failover", "a", "5s 60s ipv4 a", "5s 60s link b"},
-		{either, "servers=ab nodes=ab ipv6=a witnesses=w policy=failover", "a", "5s 60s ipv4 a", "5s 60s region a"},
 		{cutOrDead, two, "b", "5s 60s path a b", "5s 60s link a"},
 		{cutOrDead, "servers=ab nodes=hi policy=failover", "h", "5s 60s path a h", "5s 60s link a i"},
 		{cutOrDead, "servers=ab nodes=h policy=failover", "h", "5s 60s egress h", "5s 60s hoster h"},
 		{cutOrDead, "servers=ab nodes=b witnesses=w policy=failover", "b", "5s 60s egress b", "5s 60s region b"},
 		{cutOrDead, "servers=abcd nodes=abcd upstreams=x,y,z,y policy=failover", "b", "5s 60s border y", "5s 60s others y"},
 		{cutOrDead, "servers=ab nodes=hi policy=failover with=hosts", "h", "5s 60s path a h", "5s 60s edge a h"},
-		{cutOrDead, "servers=ab nodes=b ipv6=ab policy=failover", "b", "5s 60s ipv4 b", "5s 60s firewall a ipv4"},
 		{cutOrDead, two, "b", "5s 90s crash a\n5s 60s egress b", "5s 90s host a\n5s 60s egress b"},
 		{either, "servers=abc nodes=hi policy=failover with=fallback", "h", "5s 60s hoster h", "5s 60s sealed h"},
 		{whoseLoss, "servers=ab nodes=h policy=failover", "h", "5s 60s path a h share=25", "5s 60s link a share=25"},
@@ -259,6 +255,25 @@ func TestWorldTwins(t *testing.T) {
 		if r, _ := runWorld(t, mustParse(t, row.setup+"\n"+row.world), 1); !slices.Contains(r.Excuses, row.excuse) {
 			t.Errorf("%+v: the excuses are %q", row, r.Excuses)
 		}
+	}
+}
+
+// Queries still arrive over IPv6, so a node needs no witness to know that its IPv4 has failed.
+func TestWorldNeedsNoExcuseForLostIPv4(t *testing.T) {
+	testenv.Long(t)
+	for _, text := range []string{
+		twoNodes + " ipv6=ab\n5s 60s ipv4 a",
+		twoNodes + " ipv6=ab\n5s 60s ipv4 b",
+		twoNodes + " ipv6=a\n5s 60s ipv4 a",
+		twoNodes + " ipv6=a witnesses=w\n5s 60s ipv4 a",
+		twoNodes + " ipv6=ab upstreams=x,y\n5s 60s ipv4 a",
+		"servers=ab nodes=b ipv6=ab policy=failover\n5s 60s ipv4 b",
+	} {
+		t.Run(text, func(t *testing.T) {
+			if r := tell(t, mustParse(t, text), 1); slices.Contains(r.Excuses, either) {
+				t.Errorf("the excuses are %q", r.Excuses)
+			}
+		})
 	}
 }
 

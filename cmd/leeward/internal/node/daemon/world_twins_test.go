@@ -115,6 +115,11 @@ func (s situation) answers(host string) bool {
 	return slices.ContainsFunc(s.addrs(host), func(a netip.Addr) bool { return s.way(internet, a, dnsPort) != dead })
 }
 
+// answersOnlyIPv6 reports whether queries reach a host, but none over IPv4. Its node can see that.
+func (s situation) answersOnlyIPv6(host string) bool {
+	return s.answers(host) && s.way(internet, addrsOf(host)[0], dnsPort) == dead
+}
+
 // gossip returns the quality of the best way for gossip from one node to another.
 func (s situation) gossip(from, to string) quality {
 	f := flow{from: from, to: to, port: gossipPort}
@@ -197,8 +202,10 @@ func (s situation) twins(host string, running []string, past []*event) (list []s
 	observers := util.Filter(s.group(host, running), func(h string) bool { return slices.Contains(running, h) })
 	try := func(faults []*event) {
 		t := situation{s.setup, faults}
-		if !slices.ContainsFunc(observers, func(h string) bool { return !s.looksLike(t, h, running) }) &&
-			(t.answers(host) || !s.answers(host)) {
+		tellsApart := func(h string) bool {
+			return !s.looksLike(t, h, running) || s.answersOnlyIPv6(h) != t.answersOnlyIPv6(h)
+		}
+		if !slices.ContainsFunc(observers, tellsApart) && (t.answers(host) || !s.answers(host)) {
 			list = append(list, t)
 		}
 	}
