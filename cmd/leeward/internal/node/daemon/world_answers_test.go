@@ -214,7 +214,11 @@ type deadline struct {
 
 // timeFor returns the promised time for a choice.
 func (r *referee) timeFor(c choice) time.Duration {
-	return max(r.promise(r.states[c.given].quality), r.promise(r.states[c.other].quality))
+	at := func(addr netip.Addr) time.Duration {
+		hasHung := func(e *event) bool { return e.kind == "hang" && e.on == hostAt(addr) }
+		return r.pace.promise(r.states[addr].quality, slices.ContainsFunc(r.past, hasHung))
+	}
+	return max(at(c.given), at(c.other))
 }
 
 // setDeadlines starts the clock of each choice that has become wrong. An address that works only for moments fails in

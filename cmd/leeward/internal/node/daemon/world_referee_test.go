@@ -478,6 +478,13 @@ func (r *referee) checkLevel(host string) {
 			slices.ContainsFunc(r.looks[host].opposite, primaryWorks) {
 			excuse = either
 		}
+
+		// The application of a server works, and the node says that it cannot tell whether clients reach it.
+		worksInside := func(server string) bool { return r.truth.site(server, addrsOf(server)[0]) == works }
+		saysDoubt := got.Level == api.EffectMoved && strings.Contains(got.Text, "may be down")
+		if best == api.EffectDown && saysDoubt && slices.ContainsFunc(letters(r.servers), worksInside) {
+			excuse = cutOrDead
+		}
 		r.failUnless(excuse, "true level", "node %s says %s, and not %s to %s: %s", host, got.Level, best, worst, got.Text)
 	}
 }

@@ -33,10 +33,10 @@ const (
 
 // promise returns the time in which nodes must notice a change to a quality. It grows with the settings of the check:
 // by the longer wait for a probe, and for its page. Only one probe in four may meet a partial fault.
-func (s *setup) promise(q quality) time.Duration {
-	longer := s.pace.interval - defaultPace.interval
-	if s.waits {
-		longer += s.pace.timeout - defaultPace.timeout
+func (p pace) promise(q quality, hangs bool) time.Duration {
+	longer := p.interval - defaultPace.interval
+	if hangs {
+		longer += p.timeout - defaultPace.timeout
 	}
 
 	if q == inPart {
@@ -44,6 +44,9 @@ func (s *setup) promise(q quality) time.Duration {
 	}
 	return afterFault + longer
 }
+
+// promise returns the longest such time for any server.
+func (s *setup) promise(q quality) time.Duration { return s.pace.promise(q, s.waits) }
 
 func (e *event) quality() quality {
 	if e.share > 0 || e.kind == "late" {
@@ -363,7 +366,8 @@ func (r *referee) learn() {
 }
 
 func (r *referee) learnAt(host string, k *nodeState, now time.Duration) {
-	if k.maybeSealed {
+	lacksIPv4 := k.reached && k.overIPv6 && len(k.hears) == 1 // then it cannot see the servers either
+	if k.maybeSealed || lacksIPv4 {
 		k.sealedIn.add(dead, now)
 	}
 
