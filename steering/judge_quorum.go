@@ -87,6 +87,8 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 
 	if found.failsInPart() && t.ID&serviceBit != 0 {
 		found.reason = "works only in part: " + strings.TrimPrefix(found.reason, "slow: ")
+	} else if found.state == Down && commonFailure(used, VoteDown).Cause == CauseOverdue {
+		found.reason = strings.TrimPrefix(found.reason, "slow: ")
 	}
 
 	// Add to the reason what limits the verdict: too few voters, or votes that were left out.

@@ -450,9 +450,10 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 // longestBlip is how long a server may fail, as during a deploy, and still get all its clients back at once.
 const longestBlip = 20 * time.Second
 
-// wasBlip reports whether the recent outages were so short that clients need no ramp. Most have not left yet.
+// wasBlip reports whether the recent outages were so short that clients need no ramp.
 func (h *history) wasBlip() bool {
-	return h.rules.sparse && h.failedFor > 0 && h.failedFor < longestBlip
+	wasOneRequest := h.lastLoss == overdue && h.fallMemory.falls <= 1 && h.outage == nil
+	return wasOneRequest || (h.rules.sparse && h.failedFor > 0 && h.failedFor < longestBlip)
 }
 
 // nextDetail returns the vote's detail. If the reasons of losses alternate, this must not cause a new sheet with every

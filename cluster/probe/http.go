@@ -51,6 +51,8 @@ type httpCheck struct {
 	path   *url.URL
 	roots  *x509.CertPool // nil: the system's, which crypto/x509 loads once
 	quirks quirkCache
+
+	cookies []*http.Cookie // from the redirects that have led to this page
 }
 
 func newHTTP(c steering.Check, d *dialer) (checkFunc, error) {
@@ -151,8 +153,8 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 		if a, ok := ctx.Value(replyKey{}).(*reply); ok {
 			a.status = r.status
 		}
-		if next := h.behind(r); next != nil {
-			return redirect{next, r.setsCookie}
+		if next := h.redirectIn(r); next != nil {
+			return next
 		}
 		err = h.judge(r)
 	}
@@ -272,6 +274,9 @@ func (h *httpCheck) request(host string) ([]byte, error) {
 	if err := h.addHeaders(r.Header); err != nil {
 		return nil, err
 	}
+	for _, cookie := range h.cookies {
+		r.AddCookie(cookie)
+	}
 
 	var b bytes.Buffer
 	err := r.Write(&b)
@@ -305,8 +310,8 @@ type response struct {
 	gzip   bool // the body is compressed
 	body   io.Reader
 
-	location   string
-	setsCookie bool
+	location string
+	cookies  []string // the Set-Cookie fields
 }
 
 // isFinal reports whether this is the last response. For example, 103 (Early Hints) is followed by another one.

@@ -68,7 +68,7 @@ func readHeader(reader *bufio.Reader) (r response, err error) {
 	}
 	r.gzip = slices.Contains(slices.Concat(header["content-encoding"], header["transfer-encoding"]), "gzip")
 	r.location = cmp.Or(header["location"]...)
-	r.setsCookie = header["set-cookie"] != nil
+	r.cookies = header["set-cookie"]
 	r.body, err = bodyOf(reader, r.status, header)
 	return r, err
 }
@@ -325,7 +325,7 @@ func (s *stream) readHeader(f *http2.MetaHeadersFrame) (err error) {
 
 	s.gzip = strings.EqualFold(header.Get("Content-Encoding"), "gzip")
 	s.location = header.Get("Location")
-	s.setsCookie = header.Get("Set-Cookie") != ""
+	s.cookies = header.Values("Set-Cookie")
 	length := header.Get("Content-Length")
 	if s.sized = length != "" && mayHaveBody(s.status); s.sized {
 		s.due, err = strconv.ParseInt(length, 10, 64)

@@ -1,23 +1,24 @@
 package probe
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
 const (
 	mostRedirects = 10
+	mostCookies   = 20 // of one response
 
-	// Each redirect would cost a request in each probe. So this many probes for each redirect go straight to the page.
+	// Browsers remember a permanent redirect. So do probes: for each one, this many go straight to where it leads.
 	directProbes  = 10
 	mostShortcuts = 4096 // addresses of one check; a host may get new ones all the time
 )
@@ -26,8 +27,8 @@ var errRedirectLoop = wrongAnswer("too many redirects")
 
 // redirect is the result of a request that leads to another page of the site.
 type redirect struct {
-	to         *httpCheck
-	setsCookie bool
+	to    *httpCheck
+	lasts bool // it is permanent, or changes only the scheme or the host
 }
 
 func (redirect) Error() string { return "redirect" }
@@ -40,61 +41,68 @@ type followingCheck struct {
 	shortcuts map[netip.Addr]shortcut
 }
 
-// shortcut is where the redirects of an address have led.
+// shortcut is where the lasting redirects of an address have led.
 type shortcut struct {
-	to      *httpCheck
-	left    int  // probes that may still use it
-	isKnown bool // an earlier probe has found it
+	to   *httpCheck
+	left int // probes that may still use it
 }
 
 func (c *followingCheck) run(ctx context.Context, addr netip.Addr) error {
-	at := c.shortcutOf(addr)
-	var withCookie []string // the pages to which a redirect with a cookie has led
-	for range mostRedirects + 1 {
-		err := at.to.run(ctx, addr)
-		next, isRedirect := errors.AsType[redirect](err)
-		if !isRedirect {
-			c.remember(addr, at, err)
+	known := c.shortcutOf(addr)
+	if known.left > 0 {
+		_, err := follow(ctx, addr, known.to)
+		if errors.Is(err, errOnlyConnect) {
 			return err
 		}
 
-		if at.isKnown { // the site has changed, so the next probe begins at the first page
-			at.left = 0
-		} else {
-			at.left += directProbes
-		}
-		at.to = next.to
-
-		// Probes keep no cookies. A site that needs one leads them round in a circle, but not its visitors.
-		page := string(next.to.check.Type) + "://" + next.to.check.Host + next.to.check.Path
-		if slices.Contains(withCookie, page) {
-			return nil
-		}
-		if next.setsCookie {
-			withCookie = append(withCookie, page)
+		// After a wrong answer, visitors may no longer be sent to this page.
+		if err == nil || failureOf(err, addr).cause != steering.CauseWrongAnswer {
+			c.remember(addr, shortcut{known.to, known.left - 1})
+			return err
 		}
 	}
 
-	c.remember(addr, at, errRedirectLoop)
-	return errRedirectLoop
+	found, err := follow(ctx, addr, c.first)
+	if err != nil && failureOf(err, addr).cause == steering.CauseWrongAnswer {
+		found = shortcut{}
+	}
+	c.remember(addr, found)
+	return err
+}
+
+// follow requests a page, and those to which it leads. It returns where the first redirects have led, if they last.
+func follow(ctx context.Context, addr netip.Addr, page *httpCheck) (found shortcut, _ error) {
+	repeated := 0 // redirects that each probe must follow
+	for range mostRedirects + 1 {
+		err := page.run(ctx, addr)
+		next, isRedirect := errors.AsType[redirect](err)
+		if !isRedirect {
+			if a, ok := ctx.Value(replyKey{}).(*reply); ok {
+				a.redirects = repeated
+			}
+			return found, err
+		}
+
+		page = next.to
+		if next.lasts && repeated == 0 {
+			found = shortcut{page, found.left + directProbes}
+		} else {
+			repeated++
+		}
+	}
+	return found, errRedirectLoop
 }
 
 func (c *followingCheck) shortcutOf(addr netip.Addr) shortcut {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return cmp.Or(c.shortcuts[addr], shortcut{to: c.first})
+	return c.shortcuts[addr]
 }
 
-// remember keeps the page at which a probe has ended. After a wrong answer the next probe begins at the first page,
-// because visitors may no longer be sent to this one.
-func (c *followingCheck) remember(addr netip.Addr, at shortcut, err error) {
-	if errors.Is(err, errOnlyConnect) {
-		return
-	}
-
+func (c *followingCheck) remember(addr netip.Addr, s shortcut) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if at.left <= 0 || (err != nil && !failureOf(err, addr).cause.Silent()) {
+	if s.left == 0 {
 		delete(c.shortcuts, addr)
 		return
 	}
@@ -102,12 +110,12 @@ func (c *followingCheck) remember(addr netip.Addr, at shortcut, err error) {
 	if c.shortcuts == nil || len(c.shortcuts) > mostShortcuts {
 		c.shortcuts = map[netip.Addr]shortcut{}
 	}
-	c.shortcuts[addr] = shortcut{to: at.to, left: at.left - 1, isKnown: true}
+	c.shortcuts[addr] = s
 }
 
-// behind returns the check of the page to which a response leads. It returns nil if that is no page of this site. The
-// site is the host name with and without www, over HTTP and HTTPS.
-func (h *httpCheck) behind(r response) *httpCheck {
+// redirectIn returns the redirect in a response, or nil if it leads to no page of this site. The site is the host name
+// with and without www, over HTTP and HTTPS.
+func (h *httpCheck) redirectIn(r response) error {
 	if !h.check.Follow || r.status/100 != 3 || r.location == "" {
 		return nil
 	}
@@ -137,7 +145,26 @@ func (h *httpCheck) behind(r response) *httpCheck {
 		return nil
 	}
 	next.roots = h.roots
-	return next
+	next.cookies = withCookies(h.cookies, r.cookies)
+
+	isPermanent := r.status == http.StatusMovedPermanently || r.status == http.StatusPermanentRedirect
+	return redirect{to: next, lasts: r.cookies == nil && (isPermanent || c.Path == h.check.Path)}
+}
+
+// withCookies returns a list of cookies after some Set-Cookie fields. They last for one probe.
+func withCookies(list []*http.Cookie, fields []string) []*http.Cookie {
+	for _, field := range fields[:min(len(fields), mostCookies)] {
+		cookie, err := http.ParseSetCookie(field)
+		if err != nil {
+			continue
+		}
+
+		list = util.Filter(list, func(old *http.Cookie) bool { return old.Name != cookie.Name })
+		if cookie.MaxAge >= 0 {
+			list = append(list, cookie)
+		}
+	}
+	return list
 }
 
 func siteOf(u *url.URL) string {

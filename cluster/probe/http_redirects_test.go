@@ -31,12 +31,16 @@ func TestRedirectsWithinTheSiteAreFollowed(t *testing.T) {
 		"ftp://www.example.com:PORT/dead":  "passed",
 		"":                                 "passed",
 		"/":                                "too many redirects",
-		"/?cookie":                         "passed",
+		"/?cookie":                         "too many redirects",
+		"/?needs=cookie":                   "passed",
 	} {
 		probe := followed(t, func(w http.ResponseWriter, r *http.Request) {
 			_, port, _ := net.SplitHostPort(r.Host)
 			w.Header().Set("Location", strings.Replace(location, "PORT", port, 1))
-			if r.URL.RawQuery == "cookie" {
+			if r.URL.Query().Has("needs") && r.Header.Get("Cookie") == "a=b" {
+				return
+			}
+			if r.URL.RawQuery != "" {
 				w.Header().Set("Set-Cookie", "a=b")
 			}
 			if r.URL.Path == "/" {
@@ -51,14 +55,14 @@ func TestRedirectsWithinTheSiteAreFollowed(t *testing.T) {
 	}
 }
 
-func TestRedirectsCostFewRequests(t *testing.T) {
+func TestPermanentRedirectsCostFewRequests(t *testing.T) {
 	var requests atomic.Int32
 	var page atomic.Value
 	page.Store("/en/")
 	probe := followed(t, func(w http.ResponseWriter, r *http.Request) {
 		requests.Add(1)
 		if to, _ := page.Load().(string); r.URL.Path == "/" {
-			http.Redirect(w, r, to, http.StatusFound)
+			http.Redirect(w, r, to, http.StatusMovedPermanently)
 		} else if r.URL.Path != to {
 			http.NotFound(w, r)
 		}
@@ -72,7 +76,22 @@ func TestRedirectsCostFewRequests(t *testing.T) {
 	}
 
 	page.Store("/de/")
-	if got := probe() + ", " + probe(); got != "status 404, passed" {
+	if got := probe(); got != "passed" {
 		t.Errorf("after the page has moved: %s", got)
+	}
+}
+
+// The application may make the redirect, and the web server alone the page behind it.
+func TestTemporaryRedirectIsAskedEachTime(t *testing.T) {
+	var dead atomic.Bool
+	probe := followed(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/" && dead.Swap(true) {
+			w.WriteHeader(http.StatusBadGateway)
+		} else if r.URL.Path == "/" {
+			http.Redirect(w, r, "/static", http.StatusFound)
+		}
+	})
+	if got := probe() + ", " + probe(); got != "passed, status 502" {
+		t.Error(got)
 	}
 }

@@ -19,7 +19,8 @@ const (
 	leastPatience = 10 * time.Second       // see check.patience
 	grace         = 2 * time.Second        // after the timeout, until a page is overdue
 	quickPage     = 100 * time.Millisecond // see beginRequest
-	heavyPage     = 2 * time.Second        // pages that take longer wait for each other, see pageQueue
+	heavyPage     = time.Second            // pages that take longer wait for each other, see pageQueue
+	roundTrips    = 3                      // of a page with TLS; they keep no worker
 	firstLook     = time.Second            // when the scheduler first looks at a running request
 	lookEvery     = 250 * time.Millisecond // and how often after that
 	limitMemory   = 10 * time.Minute       // for how long status 429 makes requests rarer
@@ -68,6 +69,7 @@ type pageWatch struct {
 	limited   time.Time // when the server last said 429
 	myTurn    bool      // the next regular probe asks for the page, see Turn
 	due       bool      // a request is due before the next regular probe
+	redirects int       // see reply.redirects
 	prompts   int       // connections that are due, see Prober.Prompt
 
 	works       bool // the last page has passed the check
@@ -135,6 +137,7 @@ func (g *pageWatch) countPage(took, timeout time.Duration) {
 //	comes too soon for a server that has said 429             no
 //	is a recheck after a lost packet                          no
 //	is regular, in the turn of another node, and all is well  no
+//	confirms a failure                                        yes
 //	any other                                                 yes, unless it must wait in a pageQueue
 func (w *watch) asksForPage(kind probeKind, now time.Time) bool {
 	g := w.pages
@@ -146,7 +149,7 @@ func (w *watch) asksForPage(kind probeKind, now time.Time) bool {
 		return false
 	case kind == regular && !g.myTurn && (isWell || g.load != light):
 		return false
-	case g.load == light:
+	case g.load == light, w.history.failures > 0 && !g.works && !w.history.down():
 		return true
 	}
 
@@ -192,7 +195,20 @@ func (s *scheduler) leaveQueue(w *watch, now time.Time) {
 	}
 }
 
-// dissolve lets all checks of a queue ask once. Otherwise a slow server that begins to hang would be found name by name.
+// endTurn is called after a probe that was allowed to ask. A check keeps its turn until it has confirmed a failure.
+func (s *scheduler) endTurn(w *watch, wasDown bool, now time.Time) {
+	g := w.pages
+	switch {
+	case g.queue == &w.host.pages[0] && w.history.down() && !wasDown:
+		load := g.load
+		g.queue.dissolve()
+		g.load = load
+	case w.history.failures == 0, w.history.down(), w.localFaults > 0:
+		s.leaveQueue(w, now)
+	}
+}
+
+// dissolve lets all checks of a queue ask once. Otherwise a slow server that fails would be found name by name.
 func (q *pageQueue) dissolve() {
 	for _, w := range *q {
 		w.pages.queue = nil
@@ -285,7 +301,7 @@ func (w *watch) weighPage(a reply, r result) (_ result, times int) {
 	if r.failure == timeout {
 		return w.countGivenUp(r, a.took, wasLosing)
 	}
-	w.countAnswer(r, a.took)
+	w.countAnswer(r, a)
 	return r, 1
 }
 
@@ -316,9 +332,6 @@ func (w *watch) countGivenUp(r result, took time.Duration, onLossyLine bool) (_ 
 		return r, 1
 	}
 
-	if g.load == heavy && g.queue != nil {
-		g.queue.dissolve()
-	}
 	g.works, g.lineLoss = false, false
 	g.load = hung
 	if isFirst {
@@ -328,11 +341,12 @@ func (w *watch) countGivenUp(r result, took time.Duration, onLossyLine bool) (_ 
 }
 
 // countAnswer takes note of a request that the server has answered.
-func (w *watch) countAnswer(r result, took time.Duration) {
+func (w *watch) countAnswer(r result, a reply) {
 	g := w.pages
+	g.redirects = a.redirects
 	g.givenUp, g.waited = 0, 0
 	g.works = r.outcome != failed
-	if r.outcome != passed {
+	if r.outcome != passed || (!w.history.isUnsettled() && !w.history.down()) {
 		g.lineLoss = r.outcome == delayed
 	}
 
@@ -340,11 +354,11 @@ func (w *watch) countAnswer(r result, took time.Duration) {
 	if w.losesPackets() { // then the time is not that of the server
 		return
 	}
-	if took >= heavyPage {
+	if a.request != nil && a.took-roundTrips*a.request.handshake() >= heavyPage {
 		g.load = heavy
 	}
 	if g.works {
-		g.countPage(took, w.check.Timeout)
+		g.countPage(a.took, w.check.Timeout)
 	}
 }
 

@@ -158,6 +158,9 @@ func TestSlowNamesOfOneServerTakeTurns(t *testing.T) {
 		all(steering.VoteDown)
 		s.answer(http.StatusOK, 0, 30*time.Second)
 		all(steering.VoteUp)
+		s.answer(http.StatusOK, 3*time.Second, time.Minute)
+		s.answer(http.StatusBadGateway, 3*time.Second, 30*time.Second)
+		all(steering.VoteDown)
 	})
 }
 

@@ -89,6 +89,7 @@ type reply struct {
 	mayAsk        func() bool // decides whether a probe that has connected asks for the page; nil: it does
 	request       *request    // nil: the probe has not asked, or its check does not wait for pages
 	onlyConnected bool
+	redirects     int // that the next probe must follow again
 }
 
 // noteConnection records a handshake, and reports whether the probe goes on.

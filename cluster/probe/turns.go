@@ -14,6 +14,7 @@ const (
 	sparseInterval = 5 * time.Second        // the shortest interval of a sparse check
 	promptEvery    = 500 * time.Millisecond // between the connections after a prompt
 	promptedProbes = 6                      // connections after a prompt: so many rarely miss a loss of packets
+	mostCost       = 3                      // turns that a page with redirects takes, one for each request
 	briskProbes    = 5                      // connections in each interval while a sparse check loses packets
 )
 
@@ -44,6 +45,8 @@ func (s *scheduler) takeTurn(w *watch, now time.Time) {
 		return
 	}
 	turn := s.turnOf(w.target)
+	cost := min(1+g.redirects, mostCost)
+	turn.Index, turn.Of = turn.Index*cost, turn.Of*cost
 	if turn.Of < 2 {
 		return
 	}

@@ -378,15 +378,13 @@ func (s *scheduler) evaluate(p probe, a reply, now time.Time) finishedProbe {
 // countForVote counts the result of a regular probe or a recheck.
 func (s *scheduler) countForVote(p probe, a reply, e finishedProbe, now time.Time) {
 	w, times := p.watch, 1
+	wasDown := w.history.down()
 	w.inFlight--
 	if w.pages == nil {
 		canWait := w.check.isWeb() && w.isService() && w.check.Timeout < longestWait
 		w.history.hangs = canWait && e.result.phase == connected && e.result.failure == timeout
 	} else {
 		e.result, times = w.weighPage(a, e.result)
-		if p.asks && !a.onlyConnected {
-			s.leaveQueue(w, now)
-		}
 		s.scheduleLook(w, firstLook, now)
 	}
 
@@ -399,6 +397,9 @@ func (s *scheduler) countForVote(p probe, a reply, e finishedProbe, now time.Tim
 		e.result.order = w.history.start(true, p.at)
 	}
 	s.updateVote(w, e, now)
+	if w.pages != nil && p.asks && !a.onlyConnected {
+		s.endTurn(w, wasDown, now)
+	}
 
 	isUp := w.vote.State == steering.VoteUp
 	if p.kind == regular && w.opensPort() && !w.own && isUp && s.isDoubtful(w.target.ID) {
@@ -406,12 +407,12 @@ func (s *scheduler) countForVote(p probe, a reply, e finishedProbe, now time.Tim
 	}
 }
 
-// countTime adds the duration of a probe to a moving average. A failure resets the average.
+// countTime adds the duration of a probe to a moving average. A failure or a late page resets the average.
 func (w *watch) countTime(a reply) {
 	switch before := w.took.Load(); {
 	case a.err != nil:
 		w.took.Store(0)
-	case before == 0:
+	case before == 0, a.took > w.check.Timeout:
 		w.took.Store(int64(a.took))
 	default:
 		w.took.Store(before + (int64(a.took)-before)/8)

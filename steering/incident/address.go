@@ -49,15 +49,20 @@ func (p *trouble) addressSentence(open bool) string {
 		is, fail = " was ", "failed"
 	}
 
+	state := strings.Replace(e.To, "-", " ", 1)
+	if e.slow {
+		state = "slow"
+	}
+
 	switch {
 	case p.isVerdictOn("hoster"):
 		return "hoster " + HosterName(p.name(), e.Label) + is + down
 	case p.isVerdictOn("addresses"):
 		return hitNames(e) + "many addresses " + fail + " their checks"
 	case p.isVerdictOn("source"):
-		return "source " + p.name() + is + strings.Replace(e.To, "-", " ", 1) + forNames(e)
+		return "source " + p.name() + is + state + forNames(e)
 	case p.isVerdictOn("address"):
-		return hitNames(e) + p.name() + is + strings.Replace(e.To, "-", " ", 1)
+		return hitNames(e) + p.name() + is + state
 	}
 	return ""
 }

@@ -18,6 +18,7 @@ type Event struct {
 	Silent  bool // verdict: the probes got no answer
 	OneNode bool // verdict: only one node found that, so its own path may be at fault
 
+	slow    bool     // verdict: the pages arrive, but late
 	alsoIDs []string // IDs of later reports of the same change
 }
 
@@ -36,6 +37,7 @@ func newEvent(r Report, from string) Event {
 	}
 	if r.Kind == Verdict {
 		e.Silent = strings.Contains(r.Reason, "timeout") || strings.Contains(r.Reason, "unreachable")
+		e.slow = r.To == Lossy && strings.Contains(r.Reason, "slow: ")
 		e.OneNode = strings.Contains(r.Reason, steering.OneNode)
 	}
 	return e

@@ -76,6 +76,8 @@ func (o *outage) describeCause() Cause {
 		} else if lost := o.uplinksAt(c.Name, down); len(lost) > 0 {
 			c.Words += ": " + joinNames(lost) + " went down"
 		}
+	case last.worstEvent().slow:
+		c.Words += ": " + strings.Replace(reason, "slow: ", "", 1)
 	case reason != "":
 		c.Words += ": " + reason
 	case slices.ContainsFunc(o.main, func(p *trouble) bool { return p.worstEvent().OneNode }):

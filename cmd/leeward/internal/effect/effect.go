@@ -280,11 +280,19 @@ func (r *Report) decide(names dnsserver.NameGroup, depth int) group {
 	return g
 }
 
+// longestCut is how long a cut of the line may explain why a server has vanished with its node. After that, a total
+// outage is likely enough to wake somebody.
+const longestCut = 3 * time.Minute
+
 // mayWork reports whether clients get a target that the probes cannot judge. If all targets have vanished with their
 // nodes, that is no excuse: no other node is left to announce the outage.
 func (r *Report) mayWork(reach *steering.Reach, given []target) bool {
+	mayServe := func(t target) bool {
+		isGone := t.outOfSight() && t.verdict.DownBefore(t.verdict.Seen.Add(-longestCut))
+		return t.hidden() && !isGone
+	}
 	all := r.targets(reach)
-	return slices.ContainsFunc(given, target.hidden) && util.Count(all, target.outOfSight) < len(all)
+	return slices.ContainsFunc(given, mayServe) && util.Count(all, target.outOfSight) < len(all)
 }
 
 // keepsClients reports whether a strained target is still in the answers, because no other is better.

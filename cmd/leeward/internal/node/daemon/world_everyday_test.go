@@ -177,3 +177,15 @@ func TestWorldsSleepThroughADay(t *testing.T) {
 		}
 	})
 }
+
+// A dead primary looks like a cut. Beside a broken standby, that must not keep the alarm from a pager for long.
+func TestWorldSaysDownAfterLongSilence(t *testing.T) {
+	during(t, mustParse(t, twoOfInit+"\n5s 0s host a\n40s 0s error b"), 2*time.Minute, func(w *world) {
+		early := w.referee.effects()
+		w.runUntil(4 * time.Minute)
+		later := w.referee.effects()
+		if !strings.Contains(early, "may be down") || strings.Contains(early, "DOWN") || !strings.Contains(later, "DOWN") {
+			t.Errorf("after 2 minutes: %q; after 4: %q", early, later)
+		}
+	})
+}

@@ -92,7 +92,7 @@ func (m *Monitor) watchQueries() *dnsserver.Contact {
 	remote, anyone := m.queries.AskedOver()
 	m.watchContact(remote, anyone)
 	if m.hasBothFamilies() {
-		if m.queryWitness.note(remote, m.votes.missesHost(), m.now()) {
+		if m.queryWitness.note(remote, m.missesOnlyIPv4(), m.now()) {
 			m.prober.Forget(m.queryWitness.lost)
 		}
 		return m.queries

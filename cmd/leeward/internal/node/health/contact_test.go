@@ -86,7 +86,7 @@ func TestContact(t *testing.T) {
 					server.Answer(query, sender, dnsserver.UDP, make([]byte, 0, 1232))
 				}
 
-				contact := m.watchContact()
+				contact := m.watchQueries()
 				server.Publish(&dnsserver.View{Contact: contact, Zones: zones.NewSet(zone), UDPSize: 1232,
 					Network: network, Tally: m.tally, Verdicts: m.Verdicts()})
 				switch {

@@ -11,33 +11,46 @@ import (
 // togetherTime is how soon after the last query a host must fall silent to suggest a common cause.
 const togetherTime = 10 * time.Second
 
+// steadyQueries is how many queries over IPv6 must come without one over IPv4.
+const steadyQueries = 5
+
 // queryWitness lets queries serve as a witness of IPv4. If steady queries over IPv4 stop while those over IPv6 go
 // on, this node has lost its IPv4. A quiet zone shows nothing, and needs real witnesses.
 type queryWitness struct {
 	from, to time.Time // the last span in which queries came over IPv4 as regularly as heartbeats
-	lastIPv6 time.Time
+	onlyIPv6 int       // calls of note since then that had queries over IPv6
+	missing  time.Time // since when a host is silent
+	missed   time.Time // when a host was last silent; an edit of a check removes the votes for a moment
 	lost     time.Time // when IPv4 was lost; zero: not lately
 	returned time.Time // zero: it has not returned since
 }
 
 // note takes the families over which queries have just arrived, and reports whether IPv4 returns with them. missesHost
-// says that another host is silent.
+// says that another host is silent over IPv4, and none over IPv6. Any later query over IPv4 clears this node.
 func (q *queryWitness) note(over [2]bool, missesHost bool, now time.Time) (returns bool) {
 	const ipv4, ipv6 = 0, 1
+	if missesHost {
+		if now.Sub(q.missed) > lateBeat {
+			q.missing = now
+		}
+		q.missed = now
+	}
 	if over[ipv6] {
-		q.lastIPv6 = now
+		q.onlyIPv6++
 	}
 	if over[ipv4] {
 		if now.Sub(q.to) > lateBeat && q.lost.IsZero() {
 			q.from = now
 		}
-		q.to = now
+		q.to, q.onlyIPv6 = now, 0
 	}
 
-	hasStopped := q.to.Sub(q.from) >= steadyTime && q.lastIPv6.Sub(q.to) > lateBeat
+	hasStopped := q.to.Sub(q.from) >= steadyTime && now.Sub(q.to) > lateBeat && q.onlyIPv6 >= steadyQueries
 	isLost := !q.lost.IsZero() && q.returned.IsZero()
+	begins := missesHost && q.to.Before(q.missing) && now.Sub(q.to) < togetherTime
+	lasts := isLost && now.Sub(q.missed) < togetherTime
 	switch {
-	case hasStopped && missesHost && (isLost || now.Sub(q.to) < togetherTime):
+	case hasStopped && (begins || lasts):
 		q.lost, q.returned = q.to, time.Time{}
 	case isLost && over[ipv4]:
 		q.returned = now
@@ -57,14 +70,34 @@ func (m *Monitor) hasBothFamilies() bool {
 	return slices.ContainsFunc(m.own, netip.Addr.Is4) && slices.ContainsFunc(m.own, netip.Addr.Is6)
 }
 
-// missesHost reports whether a vote of this node has fallen by silence, or is about to.
-func (o *ownVotes) missesHost() bool {
-	for _, votes := range []map[steering.TargetID]steering.Vote{o.sheet, o.notable} {
-		for _, v := range votes {
-			if v.Silent() {
-				return true
-			}
+// missesOnlyIPv4 reports whether this node has lost an IPv4 address since the last query over IPv4, and none of IPv6.
+func (m *Monitor) missesOnlyIPv4() bool {
+	v := m.Verdicts()
+	if v == nil {
+		return false
+	}
+
+	var overIPv4, overIPv6 bool
+	note := func(c steering.Counted, addr netip.Addr) {
+		isLost := c.Vote.Cause == steering.CauseTimeout || c.Vote.Cause == steering.CauseNoRoute
+		hasFallen := c.Vote.State == steering.VoteDown && c.Vote.Since.After(m.queryWitness.to.Add(m.behind))
+		isNew := hasFallen || c.Vote.State == steering.VoteUp
+		if c.Observer == m.self.Name && isLost && isNew {
+			overIPv4 = overIPv4 || !addr.Is6()
+			overIPv6 = overIPv6 || addr.Is6()
 		}
 	}
-	return false
+
+	for i := range v.Services {
+		for _, c := range v.Services[i].Votes {
+			note(c, v.Services[i].Addr)
+		}
+	}
+	for i := range v.Uplinks {
+		for _, c := range v.Uplinks[i].Votes {
+			target, _ := m.in.Network.Target(c.Vote.Target) // without an address, it counts as IPv4
+			note(c, target.Addr)
+		}
+	}
+	return overIPv4 && !overIPv6
 }
