@@ -396,8 +396,8 @@ func (v *Verdicts) measure(
 				slices.ContainsFunc(votes[of[0].ID], inside)) {
 			verdict.failure = gradeHidden // its node is heard, and would report a failure
 		}
-		if verdict.failure == gradeSilent && v.hasLostSight(&of[0], f) {
-			verdict.failure = gradeUnseen
+		if v.hasLostSight(&of[0], f) {
+			verdict.failure = gradeWhenAlone(verdict.failure, targets[0].counted)
 		}
 		verdict.unreached = onlyItself && unplugged && targets[0].counted[0].Observer == f.Self.Name
 	case !v.usesVotes(u, f), blinded && v.Alone != "":
@@ -421,6 +421,18 @@ func (v *Verdicts) measure(
 // hasLostSight reports whether the silence of a service may be a cut, because this node has lost all other nodes, too.
 func (v *Verdicts) hasLostSight(t *Target, f *Facts) bool {
 	return t.ID&serviceBit != 0 && v.Alone != "" && len(f.Addresses) > 1
+}
+
+// gradeWhenAlone returns the grade of a failure that no other node can confirm. A bad certificate may be the fault of
+// this node, so it must not send clients to a server that may be dead.
+func gradeWhenAlone(grade gradeSet, votes []Counted) gradeSet {
+	switch {
+	case grade == gradeSilent:
+		return gradeUnseen
+	case grade == gradeWrong && commonFailure(votes, VoteDown).Cause == CauseCertificate:
+		return gradePartial
+	}
+	return grade
 }
 
 // conclude fills in the verdict that follows from the verdicts on the targets.

@@ -199,8 +199,8 @@ func (s *scheduler) reportCrowded() {
 		for i, h := range hosts {
 			got := min(h.rate, left/float64(len(hosts)-i))
 			if left -= got; h.rate > 1.001*got { // the sums have rounding errors
-				sampled := h.isCrowded() && webURLs[h] == h.checks
-				list = append(list, Crowd{addr, h.checks, h.rate / got, h.lane.owner, sampled})
+				sampled := h.isCrowded() && webURLs[h] == int(h.checks)
+				list = append(list, Crowd{addr, int(h.checks), h.rate / got, h.lane.owner, sampled})
 			}
 		}
 	}

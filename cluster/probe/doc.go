@@ -2,7 +2,7 @@
 // slowly.
 //
 // A vote says what this node saw at one address. Package steering draws conclusions about uplinks. A probe does not
-// count if this node caused the failure, for example because it had no free file descriptor, or was suspended.
+// count if this node caused the failure, for example because it had no free file descriptor.
 //
 // If a service or witness loses a probe, it gets more probes until its score shows whether it fails in part.
 //
@@ -15,10 +15,11 @@
 // # Order of reading
 //
 //  1. prober.go has the API.
-//  2. run.go, schedule.go, lanes.go and budget.go decide when a probe starts.
+//  2. run.go, schedule.go, lanes.go and budget.go decide when a probe starts. turns.go and guest.go make probes
+//     rarer, and lag.go gives those of a busy node more time.
 //  3. checks.go lists the types of checks. dial.go, http.go, dns.go, ping.go and exec.go make one probe, and result.go
 //     classifies its result.
-//  4. watch.go, history.go and losses.go turn the results into a vote.
+//  4. watch.go, history.go and losses.go turn the results into a vote. pages.go adds the times of a web server.
 //
 // # Terms
 //

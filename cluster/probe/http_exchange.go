@@ -66,12 +66,15 @@ func readHeader(reader *bufio.Reader) (r response, err error) {
 	if err != nil && err != io.ErrUnexpectedEOF { // scripts that answer through netcat often omit the empty line
 		return r, err
 	}
-	r.gzip = slices.Contains(slices.Concat(header["content-encoding"], header["transfer-encoding"]), "gzip")
+	r.gzip = slices.ContainsFunc(slices.Concat(header["content-encoding"], header["transfer-encoding"]), isGzip)
 	r.location = cmp.Or(header["location"]...)
 	r.cookies = header["set-cookie"]
 	r.body, err = bodyOf(reader, r.status, header)
 	return r, err
 }
+
+// isGzip reports whether a coding is gzip, which has a second name (RFC 9110, section 8.4.1.3).
+func isGzip(coding string) bool { return strings.TrimPrefix(strings.ToLower(coding), "x-") == "gzip" }
 
 // readFields reads a header or trailer, and returns the items in the fields that describe the body or a redirect.
 func readFields(reader *bufio.Reader) (map[string][]string, error) {
@@ -323,7 +326,7 @@ func (s *stream) readHeader(f *http2.MetaHeadersFrame) (err error) {
 		return errMalformed
 	}
 
-	s.gzip = strings.EqualFold(header.Get("Content-Encoding"), "gzip")
+	s.gzip = isGzip(header.Get("Content-Encoding"))
 	s.location = header.Get("Location")
 	s.cookies = header.Values("Set-Cookie")
 	length := header.Get("Content-Length")

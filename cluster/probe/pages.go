@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -38,13 +37,15 @@ var errOnlyConnect = errors.New("the probe only connects")
 
 // request is a request that a server is working on.
 type request struct {
-	probe    probe
-	at       time.Time     // when the server accepted the connection
-	lag      time.Duration // the total of the lag meter at that time
-	done     chan struct{} // closed when the next may begin
-	cancel   context.CancelCauseFunc
-	detached bool // it has left its place in the history, so that later results count without it
-	sampled  bool // it has counted for the sample of its port
+	probe     probe
+	at        time.Time     // when the server accepted the connection
+	lag       time.Duration // the total of the lag meter at that time
+	done      chan struct{} // closed when the next may begin
+	cancel    context.CancelCauseFunc
+	detached  bool    // it has left its place in the history, so that later results count without it
+	stalls    *stalls // in which it counts; nil: none
+	isOverdue bool
+	sampled   bool // it has counted for the sample of its port
 }
 
 func (r *request) handshake() time.Duration { return r.at.Sub(r.probe.at) - (r.lag - r.probe.lag) }
@@ -109,6 +110,7 @@ func (g *pageWatch) beginRequest(next *request) bool {
 func (g *pageWatch) endRequest() {
 	r := g.running.Swap(nil)
 	close(r.done)
+	r.stalls.remove(r)
 	g.lastAsked = r.at
 	g.waited = g.givenUp
 }
@@ -138,7 +140,8 @@ func (g *pageWatch) countPage(took, timeout time.Duration) {
 //	is a recheck after a lost packet                          no
 //	is regular, in the turn of another node, and all is well  no
 //	confirms a failure                                        yes
-//	any other                                                 yes, unless it must wait in a pageQueue
+//	follows a quick page                                      yes, unless other pages of the address stall
+//	any other                                                 if it is the first in its pageQueue
 func (w *watch) asksForPage(kind probeKind, now time.Time) bool {
 	g := w.pages
 	isWell := g.works && !w.history.down()
@@ -149,8 +152,10 @@ func (w *watch) asksForPage(kind probeKind, now time.Time) bool {
 		return false
 	case kind == regular && !g.myTurn && (isWell || g.load != light):
 		return false
-	case g.load == light, w.history.failures > 0 && !g.works && !w.history.down():
+	case w.history.failures > 0 && !g.works && !w.history.down():
 		return true
+	case g.load == light:
+		return w.host.isCrowded() || !w.host.stalls.holdsOthers()
 	}
 
 	if g.queue == nil {
@@ -175,48 +180,6 @@ func (w *watch) pauseForLimit(now time.Time) time.Duration {
 	return 2*interval - interval/2
 }
 
-// pageQueue has the checks of one owner whose pages are slow at one address. Only the first may ask, so many names do
-// not take many workers. Checks that hang have a queue of their own, because they would keep the others waiting.
-type pageQueue []*watch
-
-// leaveQueue lets the next check ask.
-func (s *scheduler) leaveQueue(w *watch, now time.Time) {
-	q := w.pages.queue
-	if q == nil {
-		return
-	}
-
-	at := slices.Index(*q, w)
-	*q = slices.Delete(*q, at, at+1)
-	w.pages.queue = nil
-	if at == 0 && len(*q) > 0 {
-		(*q)[0].pages.due = true
-		s.reschedule((*q)[0], now)
-	}
-}
-
-// endTurn is called after a probe that was allowed to ask. A check keeps its turn until it has confirmed a failure.
-func (s *scheduler) endTurn(w *watch, wasDown bool, now time.Time) {
-	g := w.pages
-	switch {
-	case g.queue == &w.host.pages[0] && w.history.down() && !wasDown:
-		load := g.load
-		g.queue.dissolve()
-		g.load = load
-	case w.history.failures == 0, w.history.down(), w.localFaults > 0:
-		s.leaveQueue(w, now)
-	}
-}
-
-// dissolve lets all checks of a queue ask once. Otherwise a slow server that fails would be found name by name.
-func (q *pageQueue) dissolve() {
-	for _, w := range *q {
-		w.pages.queue = nil
-		w.pages.load = light
-	}
-	*q = nil
-}
-
 // lookAtRequest lets a request count while it still runs.
 func (s *scheduler) lookAtRequest(w *watch, now time.Time) {
 	g := w.pages
@@ -232,6 +195,9 @@ func (s *scheduler) lookAtRequest(w *watch, now time.Time) {
 
 	waited := now.Sub(r.at) - (s.lag.total() - r.lag)
 	g.waited = g.givenUp + waited
+	if g.load != hung && !w.losesPackets() {
+		w.host.stalls.add(r, waited > w.check.Timeout)
+	}
 	if !r.detached && r.handshake()+waited >= connectLimit {
 		s.detach(w, r, now)
 	}

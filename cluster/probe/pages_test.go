@@ -164,6 +164,18 @@ func TestSlowNamesOfOneServerTakeTurns(t *testing.T) {
 	})
 }
 
+// A node needs a second to see that pages stall. Requests that have begun by then overlap.
+func TestManyNamesDoNotRushASlowServer(t *testing.T) {
+	onWebServer(t, 20, " timeout=8s interval=5s", func(s *webServer) {
+		if _, busiest := s.answer(http.StatusOK, 4*time.Second, 2*time.Minute); busiest > 10 {
+			t.Errorf("%d requests at a time", busiest)
+		}
+		if _, busiest := s.answer(http.StatusOK, 4*time.Second, 2*time.Minute); busiest != 1 {
+			t.Errorf("later: %d requests at a time", busiest)
+		}
+	})
+}
+
 func TestStatus429MakesRequestsRarer(t *testing.T) {
 	onWebServer(t, 1, "", func(s *webServer) {
 		pages, _ := s.answer(http.StatusTooManyRequests, 0, time.Minute)

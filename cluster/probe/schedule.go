@@ -56,7 +56,8 @@ type host struct {
 	turn     slot          // in a queue while the line is not empty
 	reserved time.Duration // time of the line's next turn; 0: it has none
 	pages    [2]pageQueue  // of heavy pages, and of those that hang
-	checks   int
+	stalls   stalls
+	checks   int32
 	rate     float64 // regular probes a second that its checks ask for
 }
 

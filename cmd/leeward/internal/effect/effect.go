@@ -280,18 +280,22 @@ func (r *Report) decide(names dnsserver.NameGroup, depth int) group {
 	return g
 }
 
-// longestCut is how long a cut of the line may explain why a server has vanished with its node. After that, a total
-// outage is likely enough to wake somebody.
-const longestCut = 3 * time.Minute
+// A cut of the line may explain why a server has vanished with its node. But a total outage is likely enough to wake
+// somebody after longestCut, or if the server had been gone for headStart when another one failed.
+const (
+	longestCut = 3 * time.Minute
+	headStart  = 20 * time.Second
+)
 
 // mayWork reports whether clients get a target that the probes cannot judge. If all targets have vanished with their
 // nodes, that is no excuse: no other node is left to announce the outage.
 func (r *Report) mayWork(reach *steering.Reach, given []target) bool {
-	mayServe := func(t target) bool {
-		isGone := t.outOfSight() && t.verdict.DownBefore(t.verdict.Seen.Add(-longestCut))
-		return t.hidden() && !isGone
-	}
 	all := r.targets(reach)
+	mayServe := func(t target) bool {
+		failedLater := func(other target) bool { return t.verdict.DownBefore(other.verdict.Since.Add(-headStart)) }
+		isGone := t.verdict.DownBefore(t.verdict.Seen.Add(-longestCut)) || slices.ContainsFunc(all, failedLater)
+		return t.hidden() && (!isGone || !t.outOfSight())
+	}
 	return slices.ContainsFunc(given, mayServe) && util.Count(all, target.outOfSight) < len(all)
 }
 

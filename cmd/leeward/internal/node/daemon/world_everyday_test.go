@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -163,14 +164,18 @@ func TestWorldSkipsRampAfterBlip(t *testing.T) {
 	}
 }
 
+var dayLength = flag.Duration("day", 2*time.Hour, "time in which TestWorldsSleepThroughADay has its events")
+
+// A whole day takes minutes, so by default its events come closer together.
 func TestWorldsSleepThroughADay(t *testing.T) {
 	testenv.Long(t)
-	text := twoOfInit + ",workers,flaky\n3h 1h backup a\n"
-	for i := range 10 {
-		text += fmt.Sprintf("%dm %ds error a\n", 9*60+47*i, 2+i)
+	part := *dayLength / 12
+	text := twoOfInit + ",workers,flaky\n" + fmt.Sprintln(part/2, part, "backup a")
+	for i := range time.Duration(10) {
+		text += fmt.Sprintln((2+i)*part, (2+i)*time.Second, "error a")
 	}
 
-	during(t, mustParse(t, text), 24*time.Hour, func(w *world) {
+	during(t, mustParse(t, text), *dayLength, func(w *world) {
 		failovers := strings.Count(strings.Join(w.timeline, "\n"), "verdict changed")
 		if got := w.referee.effects(); got != "" || failovers < 20 {
 			t.Errorf("%d changes of verdicts, and the alarms %q", failovers, got)
@@ -180,7 +185,7 @@ func TestWorldsSleepThroughADay(t *testing.T) {
 
 // A dead primary looks like a cut. Beside a broken standby, that must not keep the alarm from a pager for long.
 func TestWorldSaysDownAfterLongSilence(t *testing.T) {
-	during(t, mustParse(t, twoOfInit+"\n5s 0s host a\n40s 0s error b"), 2*time.Minute, func(w *world) {
+	during(t, mustParse(t, twoOfInit+"\n5s 0s host a\n15s 0s error b"), 2*time.Minute, func(w *world) {
 		early := w.referee.effects()
 		w.runUntil(4 * time.Minute)
 		later := w.referee.effects()
@@ -188,4 +193,16 @@ func TestWorldSaysDownAfterLongSilence(t *testing.T) {
 			t.Errorf("after 2 minutes: %q; after 4: %q", early, later)
 		}
 	})
+}
+
+func TestWorldsWithSettingsOfInit(t *testing.T) {
+	testenv.Long(t)
+	for seed := range uint64(30) {
+		s := drawStory(seed)
+		if s.hasColos() {
+			continue // their checks are not those of init
+		}
+		s.with = append(s.with, "init")
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { tell(t, s, seed) })
+	}
 }

@@ -136,7 +136,7 @@ func (w *world) siteWorks() (ok bool) {
 
 // A closed port 53 is reported while it lasts. The queries that find it are no clients.
 func TestWorldFindsClosedPort(t *testing.T) {
-	s := mustParse(t, "servers=ab nodes=ab policy=failover with=manual\n5s 60s dns b")
+	s := mustParse(t, "servers=ab nodes=ab witnesses=w policy=failover with=manual\n5s 60s dns b")
 	during(t, s, 50*time.Second, func(w *world) {
 		a, b := w.nodes["a"], w.nodes["b"]
 		const want = "ns-b: it runs, but does not answer queries from this node at 100.66.0.10 over UDP, " +
@@ -165,7 +165,7 @@ func TestWorldFindsClosedPort(t *testing.T) {
 
 // A node that dies or is cut off is not reported for its port.
 func TestWorldBlamesNoOpenPort(t *testing.T) {
-	s := mustParse(t, "servers=ab nodes=ab policy=failover\n18s 20s host b\n70s 20s link a")
+	s := mustParse(t, "servers=ab nodes=ab witnesses=w policy=failover\n18s 20s host b\n70s 20s link a")
 	s.delegated = true
 	during(t, s, 0, func(w *world) {
 		for at := time.Second; at < 100*time.Second; at += time.Second {

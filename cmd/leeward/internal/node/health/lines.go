@@ -34,7 +34,8 @@ func (m *Monitor) hasWitness() bool {
 	prober := m.running.Load()
 	return prober != nil && slices.ContainsFunc(*m.witnesses.Load(), func(w steering.Witness) bool {
 		vote, voted := prober.Vote(w.ID)
-		return (voted && vote.State != steering.VoteDown) || prober.Pending(w.ID)
+		answers := vote.State != steering.VoteDown || vote.Cause == 0
+		return (voted && answers) || prober.Pending(w.ID)
 	})
 }
 
