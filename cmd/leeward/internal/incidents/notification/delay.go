@@ -70,6 +70,7 @@ func (w *stopwatch) stays(told time.Time, delay time.Duration, now time.Time) bo
 type trouble struct {
 	failing stopwatch // probes fail, at a level that the target wants
 	down    stopwatch // names are down
+	open    stopwatch // the incident is open
 
 	calm     time.Duration // how long the all-clear waits
 	keys     int           // number of sent keys
@@ -208,8 +209,12 @@ func (d *damper) measure(id string, i api.Incident, now time.Time) *trouble {
 		if failing && i.Failures < 2 {
 			t.failing.since = firstSign(i)
 		}
+		if open {
+			t.open.since = i.Start
+		}
 	}
 	t.listed = now
+	t.open.set(open, now)
 	t.failing.set(failing, now)
 	t.down.set(wanted && isDown(i), now)
 
@@ -226,6 +231,7 @@ func (d *damper) measure(id string, i api.Incident, now time.Time) *trouble {
 func (d *damper) forget(now time.Time) {
 	for id, t := range d.troubles {
 		if t.listed.Before(now) {
+			t.open.set(false, now)
 			t.failing.set(false, now)
 			t.down.set(false, now)
 		}
@@ -296,9 +302,7 @@ func (d *damper) alarm(i api.Incident, all []api.Incident, now time.Time, sent h
 		n.remark("it keeps failing; a summary follows when it has worked for " + minutes(t.calm))
 	}
 
-	together := func(other *trouble) bool {
-		return other.failing.since.Sub(t.failing.since).Abs() <= d.delay || other.toldSince(t.down.since)
-	}
+	together := func(other *trouble) bool { return t.beganWith(other, d.delay) || other.toldSince(t.down.since) }
 	wasIncluded := now.Sub(t.included) < d.delay
 	if d.toldByOther(i, all, sent, together) || (wasIncluded && d.raisedByRecovery(i, all)) {
 		t.included = now
@@ -425,6 +429,13 @@ func (d *damper) toldByOther(i api.Incident, all []api.Incident, sent history, f
 		_, known := sent.last(other.ID)
 		return known && !sent.lastLevel(other.ID).betterThan(severityOf(i.Effect)) && fits(d.troubles[other.ID])
 	})
+}
+
+// beganWith reports whether two incidents opened, or last began to fail, at about the same time. The probes alone do
+// not show that: on a line that loses packets, they pass and fail by chance.
+func (t *trouble) beganWith(other *trouble, within time.Duration) bool {
+	near := func(a, b stopwatch) bool { return a.since.Sub(b.since).Abs() <= within }
+	return near(t.open, other.open) || near(t.failing, other.failing)
 }
 
 // toldSince reports whether a message was sent since a time, which may be zero for never.

@@ -57,6 +57,9 @@ type site struct {
 	reboots bool     // the first node runs on a, and fails with it
 	level   string   // of the target
 
+	oneServer bool     // a and b are the two addresses of the primary
+	lucky     schedule // the probes of b pass although it fails
+
 	second     int
 	log        map[string][]api.Incident // by server, newest first
 	lastFailed map[string]int
@@ -69,6 +72,8 @@ const recoveryDelay = 25
 func (s *site) fails(server string) bool {
 	return (server == "a" && s.a.at(s.second)) || (server == "b" && s.b.at(s.second))
 }
+
+func (s *site) isDown() bool { return s.fails("a") && s.fails("b") && !s.oneServer }
 
 func (s *site) isOpen(server string) bool { return s.log[server] != nil && s.log[server][0].End == nil }
 
@@ -100,7 +105,7 @@ func (s *site) record(server string) bool {
 // incidents returns the newest incident of each server.
 func (s *site) incidents() (list []api.Incident) {
 	effect := &api.Effect{Level: api.EffectAtRisk, Names: 1}
-	if s.fails("a") && s.fails("b") {
+	if s.isDown() {
 		effect.Level = api.EffectDown
 	} else if s.isOpen("a") {
 		effect.Level = api.EffectMoved
@@ -124,7 +129,9 @@ func (s *site) newSender(w *world, node string, alive *[]string) *Sender {
 	o.Pace = DefaultPace()
 	o.Incidents = s.incidents
 	o.Nodes = func() []string { return *alive }
-	o.WorksAgain = func(i api.Incident) bool { return !s.fails(i.Cause.Name) }
+	o.WorksAgain = func(i api.Incident) bool {
+		return !s.fails(i.Cause.Name) || (i.Cause.Name == "b" && s.lucky.at(s.second))
+	}
 	o.WithCause = func(c api.Cause) []api.Incident { return s.log[c.Name] }
 	o.Find = func(id string) *api.Incident {
 		list := s.log[id[:1]]
@@ -176,7 +183,7 @@ func (s *site) run(t *testing.T, seconds int) (messages []string) {
 				}
 			}
 
-			if !s.fails("a") || !s.fails("b") {
+			if !s.isDown() {
 				lastUp = s.second
 			}
 			if s.second-lastUp == 45 && (s.got == nil || !isDown(s.got[len(s.got)-1].Incident)) {
@@ -210,6 +217,8 @@ func TestDelay(t *testing.T) {
 		{"deploy without a standby", site{a: once(100, 15), b: once(0, aDay)}, 10, "at-risk 21s"},
 		{"reboot", site{a: once(0, 35), reboots: true}, 10, "moved 21s, ended 1m30s"},
 		{"both fail", site{a: once(0, 65), b: once(3, 65)}, 10, "down 21s, ended 2m0s"},
+		{"loss in both families", site{a: once(0, 120), b: once(3, 120), oneServer: true, lucky: once(25, 5)}, 10,
+			"moved 21s, ended 2m55s"},
 		{"one of both stays dead", site{a: once(0, 65), b: once(3, aDay)}, 10, "down 21s, at-risk 1m50s, ended 2m0s"},
 		{"standby fails later", site{a: once(0, aDay), b: once(100, 100)}, 10, "moved 21s, down 2m1s, moved 3m50s"},
 		{"only down is wanted", site{a: once(0, 900), b: once(100, 10).or(once(500, 60)), level: "down"}, 20,
