@@ -1,6 +1,7 @@
 package steering
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -157,7 +158,18 @@ func (p *policyParser) parseField(part string) error {
 
 	p.seen[name], p.last = true, name
 	if err := setting.parse(p, value); err != nil {
-		return fmt.Errorf("%s=%s: %w", name, util.Cut(value), err)
+		return fmt.Errorf("%s=%s: %w", name, util.Cut(value), cmp.Or(missingSemicolon(value), err))
+	}
+	return nil
+}
+
+// missingSemicolon returns an error if an invalid value includes the next setting.
+func missingSemicolon(value string) error {
+	for i, word := range strings.Fields(value) {
+		name, _, isField := strings.Cut(word, "=")
+		if i > 0 && isField && findSetting(name) != nil {
+			return fmt.Errorf("a semicolon is missing before %s=", name)
+		}
 	}
 	return nil
 }
