@@ -56,6 +56,7 @@ func (h Installer) Init(ctx context.Context, s Plan, resolvers []netip.AddrPort)
 	}
 	if m := regexp.MustCompile(`first_token_sha256: "(\w+)"`).FindStringSubmatch(h.text(configName)); m != nil {
 		s.token, s.tokenHash = "", m[1]
+		s.repeated = true
 		s.witnesses = witnessesIn(h.text(configName))
 		s.asIn05 = h.hasFilesOf05(s)
 	} else {

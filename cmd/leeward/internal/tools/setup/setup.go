@@ -39,6 +39,7 @@ type Plan struct {
 	tokenHash string
 	key       string // text of the gossip key's file
 	witnesses []witness
+	repeated  bool // an earlier run has installed the files, and chosen the witnesses
 	asIn05    bool // release 0.5 has installed the files, so they lack the later settings
 }
 

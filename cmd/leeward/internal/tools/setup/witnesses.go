@@ -225,6 +225,9 @@ func witnessesIn(text string) (list []witness) {
 // witnessNote says which witnesses were chosen, and how to add those that are missing.
 func (s Plan) witnessNote() string {
 	const advice = "Add two to steering.witnesses: docs/guides/network.md\n"
+	if len(s.witnesses) == 0 && s.repeated {
+		return "The installed files have no witness, and a repeated init does not look for any.\n" + advice
+	}
 	if len(s.witnesses) == 0 {
 		return "No witness was found. " + advice
 	}

@@ -101,3 +101,10 @@ func TestWitnesses(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedInitClaimsNoSearch(t *testing.T) {
+	got := Plan{repeated: true}.witnessNote()
+	if !strings.Contains(got, "does not look for any.\nAdd two to steering.witnesses") {
+		t.Error(got)
+	}
+}
