@@ -244,6 +244,13 @@ const (
 // IsURL reports whether the name of a check is a URL, and not a name from the configuration.
 func IsURL(check string) bool { return strings.Contains(check, "://") }
 
+// ShortCheck returns the name of a check for messages: without redirects=, timeout= and interval=.
+func ShortCheck(check string) string {
+	check, _ = cutInterval(check)
+	check, _ = cutDuration(check, " timeout=", urlTimeout)
+	return strings.TrimSuffix(check, " redirects=follow")
+}
+
 // parseCheckURL parses the URL of a check.
 //
 //	scheme         host and port                     path
