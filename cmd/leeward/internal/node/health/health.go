@@ -189,7 +189,8 @@ func (m *Monitor) Problems(f *api.Findings) {
 	reportExpiring(f, m.expiring(), time.Now())
 	if v := m.Verdicts(); v != nil {
 		if count, s := v.Unprobed(m.cluster.Time().Add(-firstVote)); count > 0 {
-			f.Warn("no node has a result for %s, such as %s of %s", util.Plural(count, "check"), s.Check, s.Label()).
+			f.Warn("no node has a result for %s, such as %s of %s",
+				util.Plural(count, "check"), steering.ShortCheck(s.Check), s.Label()).
 				Do("wait for one interval after a start; if this stays, look in the log for why probes cannot be made")
 		}
 		m.reportDoubts(f, v)
@@ -232,8 +233,7 @@ func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
 
 	at := slices.IndexFunc(v.Services, func(s steering.ServiceVerdict) bool { return s.Untested() })
 	if at >= 0 && !v.Blind {
-		f.Warn("no node can tell whether clients reach %s: those that probe it from outside lose other hosts, too",
-			v.Services[at].Label()).Do("check the network of these nodes: leeward status --votes")
+		reportUntested(f, &v.Services[at])
 	}
 
 	overdue := func(s steering.ServiceVerdict) bool { return s.Measured == steering.Unknown && s.Unreached() }
@@ -250,6 +250,20 @@ func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
 	}
 }
 
+// reportUntested names the nodes whose bad lines keep them from testing a service.
+func reportUntested(f *api.Findings, s *steering.ServiceVerdict) {
+	var observers []string
+	for _, c := range s.Votes {
+		if c.Fresh && c.Vote.Silent() {
+			observers = util.AppendNew(observers, c.Observer)
+		}
+	}
+
+	nodes := util.FirstFew(observers, 3, ", ")
+	f.Warn("no node can tell whether clients reach %s: probes from %s to other hosts are lost, too", s.Label(), nodes).
+		Do("check the network of %s: leeward status --votes", nodes)
+}
+
 // witnessProblems reports the witnesses that this node does not reach. A blind node has a line of its own.
 func (m *Monitor) witnessProblems(f *api.Findings) {
 	v, prober := m.Verdicts(), m.running.Load()
@@ -264,7 +278,7 @@ func (m *Monitor) witnessProblems(f *api.Findings) {
 		if vote, ok := prober.Vote(w.ID); ok && vote.State == steering.VoteDown && vote.Cause != 0 {
 			f.Warn("witness %s does not answer since %s (%s), so it cannot show whether this node is cut off",
 				w.Addr, util.Clock(vote.Since, time.Now()), vote.Detail).
-				Do("if this stays, replace it in steering.witnesses by an address that answers")
+				Do("replace the witness %s in steering.witnesses if it stays silent", w.Addr)
 		}
 	}
 }

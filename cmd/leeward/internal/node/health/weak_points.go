@@ -238,7 +238,7 @@ func redirectPoints(targets []steering.Target) []api.WeakPoint {
 
 	checks, addrs := map[string]bool{}, map[string]bool{}
 	for _, t := range targets {
-		checks[cmp.Or(t.Check, "of uplinks")], addrs[t.Addr.String()] = true, true
+		checks[cmp.Or(steering.ShortCheck(t.Check), "of uplinks")], addrs[t.Addr.String()] = true, true
 	}
 	few := func(set map[string]bool) string { return util.FirstFew(slices.Sorted(maps.Keys(set)), 3, ", ") }
 	return []api.WeakPoint{{
