@@ -3188,6 +3188,9 @@ components:
         hoster:
           description: 'AS number of the failing hoster that explains the verdict; 0: none'
           type: integer
+        limited:
+          description: it fails only because it answers the probes with status 429
+          type: boolean
         lossy:
           description: it works only in part, and gets clients only if nothing is better
           type: boolean
@@ -3263,6 +3266,7 @@ components:
         - recovering
         - slow
         - probe_time
+        - limited
       type: object
     ServiceCounts:
       description: ServiceCounts has the numbers of probed addresses, by verdict. An address counts once for each of its checks.
@@ -3794,6 +3798,11 @@ components:
         name:
           description: such as "www.example.com."
           type: string
+        serving:
+          description: 'if nothing is healthy: what still serves clients, such as a slow server'
+          items:
+            type: string
+          type: array
         types:
           description: 'the types that have this health: A, AAAA, CNAME or ALIAS'
           items:
@@ -3815,6 +3824,7 @@ components:
         - by_host
         - cause
         - level
+        - serving
       type: object
     TargetHistory:
       description: TargetHistory is the past of a target.

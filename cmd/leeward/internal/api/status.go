@@ -157,7 +157,11 @@ type Service struct {
 
 	Slow      bool   `json:"slow"`       // its pages arrive, but later than the check allows
 	ProbeTime string `json:"probe_time"` // of this node's recent probes, while it is slow; "": not slow, or not known
+	Limited   bool   `json:"limited"`    // it fails only because it answers the probes with status 429
 }
+
+// RateLimitAdvice says what to do about a server that answers the probes with status 429.
+const RateLimitAdvice = "exempt the nodes from the server's rate limit, or raise interval= of the check"
 
 // Slowness describes a slow service, as in "slow (3.1s)".
 func (s *Service) Slowness() string {
@@ -349,7 +353,8 @@ type NameList struct {
 // SteeredName is a steered name with its health, and what its clients feel.
 type SteeredName struct {
 	dnsserver.NameHealth
-	Level string `json:"level"` // as in Effect
+	Level   string   `json:"level"`   // as in Effect
+	Serving []string `json:"serving"` // if nothing is healthy: what still serves clients, such as a slow server
 }
 
 // Outside has the names of other servers that ALIAS records and hosts= lead to.

@@ -525,6 +525,22 @@ func (r *Report) Levels() iter.Seq2[zones.Name, string] {
 	}
 }
 
+// Serving returns each name whose clients are served by unhealthy targets, with these targets.
+func (r *Report) Serving() iter.Seq2[zones.Name, []string] {
+	return func(yield func(zones.Name, []string) bool) {
+		for _, g := range r.groups {
+			if !slices.Contains([]state{slowOn, limitedOn, inPart, upAgain}, g.state) {
+				continue
+			}
+			for _, name := range g.Names {
+				if !yield(name, g.on) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // ServedAnyway says what the clients of a name without a healthy target get, if that is not known to fail. Otherwise it
 // returns "".
 func (r *Report) ServedAnyway(name zones.Name) string {

@@ -237,9 +237,26 @@ func targets(ctx context.Context, c config.Incidents, version string, log *slog.
 
 func (n *Notifications) toDo(i api.Incident) string {
 	if i.End == nil {
-		return openAdvice(i)
+		return cmp.Or(strainAdvice(i, n.recorder.verdictsIn(i)), openAdvice(i))
 	}
 	return returnAdvice(i, n.recorder.opts.Cluster.Overrides())
+}
+
+// strainAdvice says what to do if the servers of an open incident are only slow, or only limit the rate of the probes.
+// Otherwise it returns "".
+func strainAdvice(i api.Incident, verdicts []*steering.Verdict) string {
+	bad := util.Filter(verdicts, func(v *steering.Verdict) bool { return v.Measured > steering.Up })
+	isDown := i.Effect != nil && i.Effect.Level == api.EffectDown
+
+	switch {
+	case len(bad) == 0, isDown, i.Cause.Kind == "operator":
+		return ""
+	case util.Count(bad, (*steering.Verdict).Limited) == len(bad):
+		return api.RateLimitAdvice + ". See: leeward status"
+	case util.Count(bad, (*steering.Verdict).Slow) == len(bad):
+		return "check the load of the server. See: leeward status"
+	}
+	return ""
 }
 
 // openAdvice says what to do about an open incident.
@@ -312,9 +329,15 @@ func (r *Recorder) withCause(cause api.Cause) (list []api.Incident) {
 
 // worksAgain reports whether all that has failed in an incident passes its probes again.
 func (r *Recorder) worksAgain(i api.Incident) bool {
+	verdicts := r.verdictsIn(i)
+	return len(verdicts) > 0 && i.Cause.Kind != "operator" && !slices.ContainsFunc(verdicts, stillFails)
+}
+
+// verdictsIn returns the present verdicts on all that has failed in an incident.
+func (r *Recorder) verdictsIn(i api.Incident) []*steering.Verdict {
 	s := r.latest.Load()
 	if s == nil || s.View.Verdicts == nil {
-		return false
+		return nil
 	}
 
 	var subjects []string
@@ -324,8 +347,7 @@ func (r *Recorder) worksAgain(i api.Incident) bool {
 		}
 	}
 
-	verdicts := slices.Concat(util.Map(subjects, s.verdictsUnder)...)
-	return len(verdicts) > 0 && i.Cause.Kind != "operator" && !slices.ContainsFunc(verdicts, stillFails)
+	return slices.Concat(util.Map(subjects, s.verdictsUnder)...)
 }
 
 // isMirror reports whether an ended incident is only the view from inside an outage that a target has heard of. Its

@@ -210,7 +210,9 @@ func (show StatusParts) printNames(out *Screen, names api.NameList, services []a
 	t := BeginTable(out, "name", "state", "in service", "out of service")
 	list, _ := firstRows(show, names.Names, MostNames)
 	for _, n := range list {
-		t.Row(knownName(n.Name, services), levelCell(n), cmp.Or(colosOf(n.Healthy), "none"), colosOf(n.Unhealthy))
+		inService := cmp.Or(colosOf(n.Healthy), colosOf(n.Serving), "none")
+		unused := util.Filter(n.Unhealthy, func(target string) bool { return !slices.Contains(n.Serving, target) })
+		t.Row(knownName(n.Name, services), levelCell(n), inService, colosOf(unused))
 	}
 	t.End()
 	show.rest(out, names.Total-len(list))
@@ -351,7 +353,7 @@ func (show StatusParts) printServices(out *Screen, s api.Status) {
 	}
 	t := BeginTable(out, "check of "+what, "verdict", "since", "reason")
 	for _, v := range list {
-		what := v.Check + " " + v.Address
+		what := steering.ShortCheck(v.Check) + " " + v.Address
 		if v.Source != "" {
 			what += " source:" + v.Source
 		}

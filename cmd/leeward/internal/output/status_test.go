@@ -226,3 +226,29 @@ func TestStatusOfSlowServer(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestSlowServerIsInService(t *testing.T) {
+	name := api.SteeredName{
+		NameHealth: dnsserver.NameHealth{Name: "www.", Unhealthy: []string{"192.0.2.1", "192.0.2.2"}},
+		Level:      api.EffectAtRisk,
+		Serving:    []string{"192.0.2.2"},
+	}
+	got := onScreen(StatusParts{}, api.Status{Names: api.NameList{Total: 1, Names: []api.SteeredName{name}}})
+	if !strings.Contains(got, "at-risk  192.0.2.2   192.0.2.1\n") {
+		t.Error(got)
+	}
+}
+
+func TestCheckIsShownShort(t *testing.T) {
+	for check, want := range map[string]string{
+		"web": "web",
+		"http://a/ redirects=follow timeout=8s interval=5s": "http://a/",
+		`http://a/ expect="ok" interval=5s`:                 `http://a/ expect="ok"`,
+		`http://a/ expect="x interval=5s"`:                  `http://a/ expect="x interval=5s"`,
+	} {
+		got := onScreen(StatusParts{}, api.Status{Services: []api.Service{{Check: check, Address: "192.0.2.1"}}})
+		if !strings.Contains(got, "\n"+want+" 192.0.2.1") {
+			t.Errorf("%s: %s", check, got)
+		}
+	}
+}

@@ -153,3 +153,20 @@ func TestAddressesThatWorkInPartOrAgain(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestRateLimitNeedsNoRepair(t *testing.T) {
+	st := api.Status{ServiceCounts: api.ServiceCounts{Total: 4, Down: 4}}
+	for _, s := range []api.Service{{}, {Colo: "ams"}, {Source: "east"}, {Source: "east"}} {
+		s.Verdict, s.Limited = steering.Down, true
+		st.Services = append(st.Services, s)
+	}
+
+	f := &api.Findings{}
+	allChecksFail(f, st)
+	serviceProblems(f, st)
+
+	isWrong := func(f api.Finding) bool { return f.Do != api.RateLimitAdvice }
+	if got := f.ByLevel(); len(got) != 3 || slices.ContainsFunc(got, isWrong) {
+		t.Errorf("%q", got)
+	}
+}

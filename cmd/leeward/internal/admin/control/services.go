@@ -85,7 +85,7 @@ func service(n *steering.Network, s *steering.ServiceVerdict, names *dnsserver.S
 		Colo: n.ColoName(s.Uplink), Upstreams: util.NotNil(n.UpstreamsOf(s.Uplink)),
 		Verdict: s.State, Measured: s.Measured, Reason: s.Reason, Since: s.Since.Truncate(time.Second), Stale: s.Stale,
 		Names: util.NotNil(names.First), NamesTotal: names.Total, ByAddress: names.ByAddress, Ramp: ramp(s.Ramp), Votes: []api.Vote{},
-		Lossy: s.Lossy, Recovering: s.Recovering(), Slow: s.Slow(),
+		Lossy: s.Lossy, Recovering: s.Recovering(), Slow: s.Slow(), Limited: s.Limited(),
 	}
 	for _, counted := range s.Votes {
 		shown.Votes = append(shown.Votes, vote(counted, s.Label()))
@@ -125,7 +125,8 @@ const doubtTheChecks = "repair a server now. If the servers work, only the check
 // allChecksFail reports that all addresses fail their checks. Then the check is often wrong.
 func allChecksFail(f *api.Findings, st api.Status) {
 	all := st.ServiceCounts
-	anyWorks := slices.ContainsFunc(st.Services, func(s api.Service) bool { return s.Recovering || s.Slow })
+	works := func(s api.Service) bool { return s.Recovering || s.Slow || s.Limited }
+	anyWorks := slices.ContainsFunc(st.Services, works)
 	if all.Total > 1 && all.Down == all.Total && st.Names.Unhealthy == st.Names.Total && !anyWorks {
 		f.Cause("all %s fail their checks", checked(st)).Do(doubtTheChecks)
 	}
@@ -150,12 +151,13 @@ func serviceProblems(f *api.Findings, st api.Status) {
 	bad = sumUpSources(f, bad)
 	slices.SortStableFunc(bad, func(a, b api.Service) int { return cmp.Compare(b.Verdict, a.Verdict) })
 	for _, s := range bad[:min(len(bad), api.ListedFirst)] {
+		s.Check = steering.ShortCheck(s.Check)
 		if s.Lossy {
 			s.Reason += "; it gets clients only if nothing is better"
 		}
 		if !s.ByAddress && s.Colo != "" {
 			f.Cause("%s of %s in %s/%s is %s since %s: %s", s.Check, s.Address, s.Colo, strings.Join(s.Upstreams, "+"), s.Verdict,
-				util.Clock(s.Since, time.Now()), s.Reason).Do("check the service %s in %s", s.Check, s.Colo)
+				util.Clock(s.Since, time.Now()), s.Reason).Do("%s", adviceOn(s, "the service "+s.Check+" in "+s.Colo))
 			continue
 		}
 
@@ -171,11 +173,23 @@ func serviceProblems(f *api.Findings, st api.Status) {
 			f.Cause("%s: %s is %s", names, s.Address, s.Slowness()).Do("check the load of the server %s", s.Address)
 			continue
 		}
+		if s.Limited {
+			f.Cause("%s: %s limits the rate of the probes: %s", names, s.Address, s.Reason).Do(api.RateLimitAdvice)
+			continue
+		}
 		found := f.Cause("%s: %s is %s: %s", names, s.Address, s.Verdict, s.Reason)
 		if found.Do("check the server %s: it fails %s", s.Address, s.Check); s.Host && len(s.Names) > 0 {
 			found.Do("check the host %s; for the state of each address: leeward explain %s", s.Address, s.Names[0])
 		}
 	}
+}
+
+// adviceOn says what to do about a failed service. suspect names what to check, unless a rate limit is the cause.
+func adviceOn(s api.Service, suspect string) string {
+	if s.Limited {
+		return api.RateLimitAdvice
+	}
+	return "check " + suspect
 }
 
 // sumUpSources reports each source with several failed checks in one line, and returns the other failed services.
@@ -188,8 +202,9 @@ func sumUpSources(f *api.Findings, bad []api.Service) []api.Service {
 
 	for _, source := range slices.Sorted(maps.Keys(of)) {
 		first := of[source][0]
-		f.Cause("source %s fails several checks, such as %s of %s: %s", source, first.Check, first.Address, first.Reason).
-			Do("check the servers of the source %s", source)
+		f.Cause("source %s fails several checks, such as %s of %s: %s",
+			source, steering.ShortCheck(first.Check), first.Address, first.Reason).
+			Do("%s", adviceOn(first, "the servers of the source "+source))
 	}
 	return slices.DeleteFunc(bad, func(s api.Service) bool { return of[s.Source] != nil })
 }

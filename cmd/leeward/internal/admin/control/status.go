@@ -282,19 +282,24 @@ func (c *Control) effectFacts(view *dnsserver.View) effect.Facts {
 	return effect.Facts{View: view, Groups: c.Server.NameGroups(view), Aliases: c.aliasesIn(view).sets}
 }
 
-// withLevels adds the level of each name to a list.
+// withLevels adds the level of each name to a list, and the unhealthy targets that serve it.
 func withLevels(list dnsserver.NameList, effects *effect.Report) api.NameList {
 	shown := api.NameList{Total: list.Total, Unhealthy: list.Unhealthy, Reduced: list.Reduced, Unknown: list.Unknown,
 		Matched: list.Matched, Names: make([]api.SteeredName, len(list.Names))}
 
 	byName := map[zones.Name]*api.SteeredName{}
 	for i, health := range list.Names {
-		shown.Names[i] = api.SteeredName{NameHealth: health, Level: api.EffectOK}
+		shown.Names[i] = api.SteeredName{NameHealth: health, Level: api.EffectOK, Serving: []string{}}
 		byName[derive.Name(health.Name).Lower()] = &shown.Names[i]
 	}
 	for name, level := range effects.Levels() {
 		if level != api.EffectOK && byName[name.Lower()] != nil {
 			byName[name.Lower()].Level = level
+		}
+	}
+	for name, targets := range effects.Serving() {
+		if n := byName[name.Lower()]; n != nil && len(n.Healthy) == 0 {
+			n.Serving = targets
 		}
 	}
 	return shown

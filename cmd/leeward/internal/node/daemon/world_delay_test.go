@@ -101,3 +101,84 @@ func TestWorldSaysWhatVisitorsGet(t *testing.T) {
 		})
 	}
 }
+
+const dualStackOfInit = "servers=ab nodes=ab ipv6=ab witnesses=wx policy=failover with=init,joined"
+
+func TestWorldSendsLossOnce(t *testing.T) {
+	for seed := range uint64(3) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			testenv.Long(t)
+
+			inWorld(t, mustParse(t, dualStackOfInit+"\n5s 120s inbound a share=25"), seed, func(w *world) {
+				w.planAll()
+				w.runUntil(5 * time.Minute)
+
+				w.referee.notesLock.Lock()
+				defer w.referee.notesLock.Unlock()
+
+				var states []string
+				for _, m := range w.referee.notes {
+					states = append(states, m.Incident.State)
+					t.Log(m.Sent.Sub(w.zero), m.Incident.Start.Sub(w.zero), m.Incident.Effect, m.Incident.Title)
+				}
+				if got := strings.Join(states, " "); got != "open ended" {
+					t.Errorf("%q, want one alarm and one all-clear", got)
+				}
+			})
+		})
+	}
+}
+
+// The advice in the status and in the alarm fits the cause, and names what to look at.
+func TestWorldAdvice(t *testing.T) {
+	for _, row := range []struct {
+		name, setup, events string
+		want                []string
+	}{
+		{"rate limit", dualStackOfInit, "5s 120s limit a\n5s 120s limit b",
+			[]string{"status: exempt the nodes", "alarm: exempt the nodes", "serving: " + addrsOf("a")[0].String()}},
+		{"slow", twoNodes, "5s 120s late a\n5s 120s late b",
+			[]string{"status: check the load", "alarm: check the load", "serving: " + addrsOf("a")[0].String()}},
+		{"loss", dualStackOfInit, "5s 120s inbound a share=25", []string{"status: check the network of ns-a:"}},
+		{"witness", dualStackOfInit, "5s 120s link w", []string{"replace the witness " + addrsOf("w")[0].String()}},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			testenv.Long(t)
+
+			inWorld(t, mustParse(t, row.setup+"\n"+row.events), 1, func(w *world) {
+				w.planAll()
+
+				got := strings.Join(w.adviceBetween(time.Minute, 2*time.Minute), "\n")
+				for _, want := range row.want {
+					if !strings.Contains(got, want) {
+						t.Errorf("no %q in\n%s", want, got)
+					}
+				}
+				if strings.Contains(got, "repair a server") || strings.Contains(got, "interval=5s") {
+					t.Error(got)
+				}
+			})
+		})
+	}
+}
+
+// adviceBetween runs the world, and returns the advice of node b and of all alarms, and what serves despite a fault.
+func (w *world) adviceBetween(from, to time.Duration) (lines []string) {
+	for at := from; at < to; at += time.Second {
+		w.runUntil(at)
+		status := w.nodes["b"].status()
+		for _, f := range status.Findings {
+			lines = util.AppendNew(lines, "status: "+f.Do)
+		}
+		for _, n := range status.Names.Names {
+			lines = util.AppendNew(lines, "serving: "+strings.Join(n.Serving, " "))
+		}
+	}
+
+	w.referee.notesLock.Lock()
+	defer w.referee.notesLock.Unlock()
+	for _, m := range w.referee.notes {
+		lines = append(lines, "alarm: "+m.Do)
+	}
+	return lines
+}
