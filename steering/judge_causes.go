@@ -80,7 +80,7 @@ func (p namedPort) endpoint() endpoint {
 	return endpoint{addr: addr}
 }
 
-// Typed returns the vote with the Cause and Status that its Detail stands for. Use it on a vote that was stored or sent.
+// Typed returns the vote with the Cause and Status that its Detail stands for. Use it on a stored or received vote.
 func (v Vote) Typed() Vote {
 	v.Status = statusIn(v.Detail)
 	_, namesPort := portIn(v.Detail)

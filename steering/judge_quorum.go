@@ -491,7 +491,9 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 		}
 
 		grade, cause := gradeWrong, commonFailure(t.counted, VoteLossy)
-		reaching := util.Filter(t.counted, func(c Counted) bool { return c.Vote.State != VoteDown || c.Vote.Cause == 0 })
+		reaching := util.Filter(t.counted, func(c Counted) bool {
+			return c.Vote.State != VoteDown || c.Vote.Cause == 0
+		})
 
 		switch {
 		case t.target.ID&serviceBit == 0 && t.counted[0].Doubt != "" && !cause.answered():

@@ -90,7 +90,9 @@ func TestConnectorTimesOutOnlyWithoutAnAnswer(t *testing.T) {
 	}
 
 	outcomes := map[string]int{}
-	c.collect(epoch.Add(time.Hour), func(e ended) { outcomes[conclude(0, e.reply, to.Addr(), 0).result.failure.text]++ })
+	c.collect(epoch.Add(time.Hour), func(e ended) {
+		outcomes[conclude(0, e.reply, to.Addr(), 0).result.failure.text]++
+	})
 	if outcomes[""] == 0 || outcomes[timeout.text] == 0 || outcomes[""]+outcomes[timeout.text] != 10 {
 		t.Errorf("the details are %v", outcomes)
 	}

@@ -30,9 +30,15 @@ var epoch = time.Date(2026, 1, 2, 3, 4, 5, 678_901_234, time.UTC)
 func play(h *history, now time.Time, results string) time.Time {
 	for _, c := range results {
 		now = now.Add(time.Second)
-		r := map[rune]result{'P': {outcome: passed}, 'S': {outcome: slow, failure: described("slow")}, 'F': {outcome: failed, failure: described("lost")},
-			'R': {outcome: failed, failure: described("refused")}, 'V': {outcome: void}, 'D': {outcome: delayed, failure: described("delayed")},
-			'T': {outcome: failed, failure: timeout}}[unicode.ToUpper(c)]
+		r := map[rune]result{
+			'P': {outcome: passed},
+			'S': {outcome: slow, failure: described("slow")},
+			'F': {outcome: failed, failure: described("lost")},
+			'R': {outcome: failed, failure: described("refused")},
+			'V': {outcome: void},
+			'D': {outcome: delayed, failure: described("delayed")},
+			'T': {outcome: failed, failure: timeout},
+		}[unicode.ToUpper(c)]
 		r.order = h.start(unicode.IsLower(c), now.Add(-400*time.Millisecond))
 		h.finish(r, now)
 	}

@@ -156,7 +156,8 @@ func TestOutcomeOfAnswers(t *testing.T) {
 		{"failed and late", reply{err: errors.New("odd"), took: late}, limit, failed, "odd", false},
 	} {
 		e := conclude(5, c.answer, netip.MustParseAddr("192.0.2.1"), c.limit)
-		if e.result != (result{order: 5, outcome: c.want, failure: described(c.detail)}) || (e.localFault != nil) != c.own {
+		want := result{order: 5, outcome: c.want, failure: described(c.detail)}
+		if e.result != want || (e.localFault != nil) != c.own {
 			t.Errorf("%s: %+v", c.name, e)
 		}
 	}

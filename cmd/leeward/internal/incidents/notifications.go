@@ -131,6 +131,8 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 			MayEnd:     ends,
 			WorksAgain: n.recorder.worksAgain,
 			WithCause:  n.recorder.withCause,
+
+			NeedsReturn: func(i api.Incident) bool { return returnAdvice(i, o.Cluster.Overrides()) != "" },
 		})
 		senders = append(senders, sender)
 		group.Go(func() error { return sender.Run(ctx) })

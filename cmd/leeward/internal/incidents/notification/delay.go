@@ -316,7 +316,8 @@ func (d *damper) alarm(i api.Incident, all []api.Incident, now time.Time, sent h
 	seen := d.levels[i.ID]
 	changed := !t.included.IsZero() || (seen != nil && seen.changed)
 	flaps := t.failing.running() && i.Failures >= manyFailures
-	serious := flaps || t.failing.exceeds(d.delay, now) || t.down.exceeds(d.delay, now)
+	lasts := d.opts.NeedsReturn != nil && d.opts.NeedsReturn(i)
+	serious := flaps || lasts || t.failing.exceeds(d.delay, now) || t.down.exceeds(d.delay, now)
 	return n, serious && (due || changed)
 }
 

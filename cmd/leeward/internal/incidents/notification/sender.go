@@ -44,6 +44,9 @@ type Options struct {
 	// Only a target with a delay needs these.
 	WorksAgain func(api.Incident) bool        // whether an open incident only waits for the end of a recovery delay
 	WithCause  func(api.Cause) []api.Incident // all incidents with a cause, also unconfirmed ones, newest first
+
+	// NeedsReturn reports whether return=manual keeps clients away, however short the trouble is. It may be nil.
+	NeedsReturn func(api.Incident) bool
 }
 
 // Claim reserves a notification for this node for a while. ok is false if another node has reserved it. Release it after a failure, so

@@ -66,7 +66,8 @@ func (d *Daemon) Run(ctx context.Context) error {
 
 	serve := func(ctx context.Context) error { return d.serve(ctx, started) }
 	watchPorts := func(ctx context.Context) error { return d.health.WatchPorts(ctx, d.server, d.config) }
-	for i, run := range append(d.tasks(), serve, watchPorts, d.control.FollowSetup, d.control.ShareNoTarget, d.loss.Run) {
+	tasks := append(d.tasks(), serve, watchPorts, d.control.FollowSetup, d.control.ShareNoTarget, d.loss.Run)
+	for i, run := range tasks {
 		group.Go(func() error {
 			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)
 			return run(ctx)

@@ -29,6 +29,8 @@ func TestWorldWithDelay(t *testing.T) {
 		{"crash loop", twoNodes, "5s 15s error a\n55s 15s error a\n105s 15s error a\n155s 15s error a", "moved"},
 		{"deploy on both", twoNodes, "5s 12s error a\n5s 12s error b", ""},
 		{"blip of the line", twoNodes, "5s 15s link b", ""},
+		{"three blips", twoNodes, "5s 2s link b\n27s 4s link b\n51s 8s link b", ""},
+		{"deploy with manual return", twoNodes + " with=manual", "5s 4s error a", "moved ended"},
 		{"blip of a colo", fourColos, "5s 15s refuse a", ""},
 		{"reboot", twoNodes, "5s 25s host a\n30s 10s error a", "moved ended"},
 		{"both families", twoNodes + " ipv6=ab with=joined", "5s 40s refuse a", "moved ended"},

@@ -189,7 +189,8 @@ func TestWorldSaysDownAfterLongSilence(t *testing.T) {
 		early := w.referee.effects()
 		w.runUntil(4 * time.Minute)
 		later := w.referee.effects()
-		if !strings.Contains(early, "may be down") || strings.Contains(early, "DOWN") || !strings.Contains(later, "DOWN") {
+		doubts := strings.Contains(early, "may be down") && !strings.Contains(early, "DOWN")
+		if !doubts || !strings.Contains(later, "DOWN") {
 			t.Errorf("after 2 minutes: %q; after 4: %q", early, later)
 		}
 	})

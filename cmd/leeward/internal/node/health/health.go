@@ -283,8 +283,8 @@ func (m *Monitor) witnessProblems(f *api.Findings) {
 	}
 }
 
-// hasFamilyOf reports whether this host may be able to reach an address. All nodes list the same witnesses, even if only
-// some have IPv6.
+// hasFamilyOf reports whether this host may be able to reach an address. All nodes list the same witnesses, even if
+// only some have IPv6.
 func (m *Monitor) hasFamilyOf(addr netip.Addr) bool {
 	listed := *m.listed.Load()
 	return len(listed) == 0 || slices.ContainsFunc(listed, func(a netip.Addr) bool { return a.Is4() == addr.Is4() })

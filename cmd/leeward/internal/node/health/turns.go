@@ -12,7 +12,8 @@ import (
 // At a long interval, nodes share the work on a web server. They take turns, and each probes at once when another finds
 // a failure, or when the heartbeat of the server's own node stops or returns.
 
-// mostShared is the number of checks up to which the addresses of a server take turns. With more, probe.MaxRate decides.
+// mostShared is the number of checks up to which the addresses of a server take turns.
+// With more, probe.MaxRate decides.
 const mostShared = 100
 
 // turnTable has this node's place among those that probe each bucket. It is immutable.
