@@ -163,6 +163,9 @@ func commonFailure(votes []Counted, threshold VoteState) (best Vote) {
 			continue
 		}
 
+		if c.awaitsPage() {
+			c.Vote.Detail = timedOut // for people, it is the same failure
+		}
 		detail := c.Vote.Detail
 		count[detail]++
 		winsTie := count[detail] == count[best.Detail] && detail < best.Detail

@@ -87,8 +87,6 @@ func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (fo
 
 	if found.failsInPart() && t.ID&serviceBit != 0 {
 		found.reason = "works only in part: " + strings.TrimPrefix(found.reason, "slow: ")
-	} else if found.state == Down && commonFailure(used, VoteDown).Cause == CauseOverdue {
-		found.reason = strings.TrimPrefix(found.reason, "slow: ")
 	}
 
 	// Add to the reason what limits the verdict: too few voters, or votes that were left out.
@@ -491,6 +489,7 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 		}
 
 		grade, cause := gradeWrong, commonFailure(t.counted, VoteLossy)
+		waits := slices.ContainsFunc(t.counted, Counted.awaitsPage)
 		reaching := util.Filter(t.counted, func(c Counted) bool {
 			return c.Vote.State != VoteDown || c.Vote.Cause == 0
 		})
@@ -501,7 +500,7 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 		case cause.Cause == 0:
 			grade = gradeRecovering
 		case len(reaching) == 1 && reaching[0].fromItself && (cause.Silent() || cause.Cause == CauseRefused) &&
-			t.state == Down && cause.Cause != CauseOverdue:
+			t.state == Down && !waits:
 			grade = gradeHidden
 			if len(t.counted) > 2 && cause.Silent() { // several paths are unlikely to fail together
 				grade = gradeSilent
@@ -510,7 +509,7 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 			grade = gradePartial
 		case cause.Cause == CauseSlow, cause.Cause == CauseRateLimit:
 			grade = gradePartial
-		case cause.Silent() && slices.ContainsFunc(t.counted, Counted.awaitsPage):
+		case cause.Silent() && waits:
 			grade = gradeUnseen
 		case cause.Silent() && slices.ContainsFunc(t.counted, Counted.isOutside):
 			grade = gradeSilent

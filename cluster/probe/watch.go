@@ -315,7 +315,9 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 	if e.result.outcome != void && !a.late && !a.onlyConnected && p.kind < connectOnly {
 		w.countTime(a)
 	}
-	if !w.isService() && e.result.outcome != void {
+
+	// With deadlines of different lengths, the end of an outage would look like a loss of packets.
+	if !w.isService() && e.result.outcome != void && !a.late {
 		s.countAttempt(p, e.result.outcome == failed, now)
 	}
 

@@ -344,8 +344,6 @@ func (r *Report) cause(t target) string {
 		return fmt.Sprint("answers ", failure.Status)
 	case failure.Cause == steering.CauseTimeout:
 		return "does not answer"
-	case failure.Cause == steering.CauseOverdue:
-		return "has not sent its page yet"
 	case failure.Cause == steering.CauseRefused:
 		return "refuses connections"
 	default:
@@ -353,15 +351,9 @@ func (r *Report) cause(t target) string {
 	}
 }
 
-// commonFailure returns a vote with the most frequent failure of a verdict, or the zero value.
+// commonFailure returns a vote that has only the most frequent failure of a verdict, or the zero value.
 func commonFailure(v *steering.Verdict) steering.Vote {
-	detail := steering.CommonCause([]*steering.Verdict{v})
-	for _, c := range v.Votes {
-		if c.Vote.Detail == detail {
-			return c.Vote
-		}
-	}
-	return steering.Vote{}
+	return steering.Vote{Detail: steering.CommonCause([]*steering.Verdict{v})}.Typed()
 }
 
 // maintenance returns the end and the reason of the drain that affects some groups and lasts longest.

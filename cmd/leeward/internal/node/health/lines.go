@@ -42,7 +42,7 @@ func (m *Monitor) hasWitness() bool {
 // witnessPoints returns the weak point of two nodes without a working witness. A node that is cut off cannot tell.
 func (m *Monitor) witnessPoints() []api.WeakPoint {
 	v, pair := m.Verdicts(), m.pair()
-	judges := v != nil && !v.Blind && v.Alone == "" && len(v.Services)+len(v.Uplinks) > 0
+	judges := v != nil && !v.Blind && v.Alone == "" && dependsOnLine(v)
 	if !judges || pair == nil || m.hasWitness() {
 		return nil
 	}
@@ -51,6 +51,20 @@ func (m *Monitor) witnessPoints() []api.WeakPoint {
 		Text:    "without a working witness, two nodes cannot tell whose line is bad, so clients would stay on it",
 		Do:      witnessAdvice,
 	}}
+}
+
+// dependsOnLine reports whether two nodes probe servers, or no more uplinks than their own. Further uplinks would show
+// whose line is bad.
+func dependsOnLine(v *steering.Verdicts) bool {
+	if len(v.Uplinks) > 0 {
+		return len(v.Uplinks) <= 2
+	}
+	for s := range v.AllServices() {
+		if s.Check != "" {
+			return true
+		}
+	}
+	return false
 }
 
 const (
