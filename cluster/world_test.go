@@ -197,7 +197,7 @@ func votes(n int, seed uint64) []steering.Vote {
 	list := make([]steering.Vote, n)
 	for i := range list {
 		list[i] = steering.Vote{Target: steering.TargetID(i + 1), State: steering.VoteDown, Falls: uint8(seed),
-			Since: time.Unix(int64(seed), 0), Detail: "timeout"}
+			Since: time.Unix(int64(seed), 0), Detail: "timeout", Cause: steering.CauseTimeout}
 	}
 	return list
 }

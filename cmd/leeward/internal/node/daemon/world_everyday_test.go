@@ -171,8 +171,8 @@ func TestWorldsSleepThroughADay(t *testing.T) {
 	testenv.Long(t)
 	part := *dayLength / 12
 	text := twoOfInit + ",workers,flaky\n" + fmt.Sprintln(part/2, part, "backup a")
-	for i := range time.Duration(10) {
-		text += fmt.Sprintln((2+i)*part, (2+i)*time.Second, "error a")
+	for i := 2; i < 12; i++ {
+		text += fmt.Sprintln(time.Duration(i)*part, time.Duration(i)*time.Second, "error a")
 	}
 
 	during(t, mustParse(t, text), *dayLength, func(w *world) {
