@@ -73,6 +73,7 @@ func TestContact(t *testing.T) {
 			m := &Monitor{self: steering.Member{Name: "ns1"}, cluster: node, now: time.Now,
 				prober: probe.New(probe.Options{}), tally: dnsserver.NewTally(network),
 				in: &settings.Settings{Config: cfg, Network: network}, own: []netip.Addr{senders['o']}}
+			m.queries = dnsserver.NewContact(m.own)
 			m.verdicts.Store(steering.Judge(network, steering.Facts{}))
 
 			var got strings.Builder
