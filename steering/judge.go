@@ -19,6 +19,8 @@ type Facts struct {
 
 	// Upgraded says that all nodes run release 0.5 or later. Otherwise uplinks get the verdicts of the older nodes.
 	Upgraded bool
+	// AwaitsVotes says that all nodes run release 0.6 or later. Then a missing vote ends no down verdict.
+	AwaitsVotes bool
 
 	Asked [2]time.Time // while this node hears no other: the last query from another host over IPv4, and over IPv6
 

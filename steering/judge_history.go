@@ -120,7 +120,7 @@ func (v *Verdicts) improvesByMissingVotes(targets []targetVerdict, votes []Count
 	if before == nil || before.Measured != Down || worstOf(targets).state == Down {
 		return false
 	}
-	if !f.Upgraded || v.hasJustJoined() || f.Now.Sub(before.Seen) > confirmedFor {
+	if !f.AwaitsVotes || v.hasJustJoined() || f.Now.Sub(before.Seen) > confirmedFor {
 		return false
 	}
 	id := targets[0].target.ID

@@ -47,7 +47,7 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 		Self:      m.self,
 		Sheets:    m.cluster.Sheets(),
 		Addresses: m.addresses(members),
-		Upgraded:  !slices.ContainsFunc(members, isBefore05),
+		Upgraded:  allHave(members, release.UplinkRules),
 		Pending:   m.prober.Pending,
 		Overrides: m.cluster.Overrides(),
 		Services:  services,
@@ -62,6 +62,8 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 		Ramp:      rules.Ramp,
 		Now:       m.cluster.Time().UTC(),
 		Asked:     m.contact.askedOver,
+
+		AwaitsVotes: allHave(members, release.MissingVotes),
 	}
 	verdicts := steering.Judge(in.Network, facts)
 	m.cluster.SetDigests(in.Digest, verdicts.Digest())
@@ -202,9 +204,11 @@ func (m *Monitor) addresses(members []cluster.Member) map[string][]netip.Addr {
 	return of
 }
 
-// isBefore05 reports whether a living member runs a release before 0.5.
-func isBefore05(m cluster.Member) bool {
-	return m.State != cluster.Dead && m.State != cluster.Left && release.Lacks(m.Version, release.UplinkRules)
+// allHave reports whether the releases of all living members have a feature.
+func allHave(members []cluster.Member, feature int) bool {
+	return !slices.ContainsFunc(members, func(m cluster.Member) bool {
+		return m.State != cluster.Dead && m.State != cluster.Left && release.Lacks(m.Version, feature)
+	})
 }
 
 // hostAddresses returns the addresses that tell one host from others, which those of the loopback do not.
