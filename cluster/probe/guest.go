@@ -69,7 +69,7 @@ func (s *scheduler) alertWitnesses(now time.Time) {
 		}
 
 		if now.After(g.alertUntil) {
-			w.asked = max(w.asked, 2) // so many failures show in a vote
+			w.asked = max(w.asked, 2) // a vote shows trouble after two failures
 		}
 		g.alertUntil = now.Add(alertTime)
 		s.reschedule(w, now)

@@ -317,7 +317,7 @@ func (w *watch) countAnswer(r result, a reply) {
 	}
 
 	g.load = light
-	if w.losesPackets() { // then the time is not that of the server
+	if w.losesPackets() { // the line may have caused the delay
 		return
 	}
 	if a.request != nil && a.took-roundTrips*a.request.handshake() >= heavyPage {
@@ -343,7 +343,7 @@ func (w *watch) losesPackets() bool {
 //	often late, or the last was overdue               up           lossy: slow
 //	one is overdue, and no lost packet explains that  any          down: overdue, unless it is down for another cause
 //	one is half way to being overdue                  up           up, and may change soon
-//	any other                                         any          that of the history
+//	any other                                         any          unchanged
 func (w *watch) voteWithTimes(now time.Time) (_ steering.Vote, voted bool) {
 	g, h, limit := w.pages, w.history, w.check.Timeout
 	v := h.vote
@@ -370,7 +370,7 @@ func (w *watch) voteWithTimes(now time.Time) (_ steering.Vote, voted bool) {
 	return v, h.voted
 }
 
-// overruled returns a vote that replaces that of the history.
+// overruled returns a vote to publish instead of the history's.
 func (w *watch) overruled(state steering.VoteState, f failure, now time.Time) steering.Vote {
 	v := steering.Vote{Target: w.target.ID, State: state, Falls: w.history.vote.Falls}
 	f.putInto(&v)

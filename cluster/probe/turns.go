@@ -13,7 +13,7 @@ import (
 const (
 	sparseInterval = 5 * time.Second        // the shortest interval of a sparse check
 	promptEvery    = 500 * time.Millisecond // between the connections after a prompt
-	promptedProbes = 6                      // connections after a prompt: so many rarely miss a loss of packets
+	promptedProbes = 6                      // connections after a prompt, enough to notice lost packets
 	mostCost       = 3                      // turns that a page with redirects takes, one for each request
 	briskProbes    = 5                      // connections in each interval while a sparse check loses packets
 )

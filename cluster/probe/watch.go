@@ -182,7 +182,8 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 	case w.check.sparse && h.mayMend() && w.bearsMore(now):
 		every, needed = watchEvery, true
 	default:
-		if every, needed = watchEvery, w.measures(now) && w.inFlight < maxExtra; h.lastLoss == timeout {
+		every, needed = watchEvery, w.measures(now) && w.inFlight < maxExtra
+		if h.lastLoss == timeout {
 			every /= 3 // each such loss takes seconds to show
 		}
 	}

@@ -163,7 +163,8 @@ func (s witnessSearch) test(ctx context.Context, zone string, addrs []netip.Addr
 
 		failed, ok := errors.AsType[*net.OpError](err)
 		noRoute := ok && failed.Op == "dial" && failed.Net == "udp" && !failed.Timeout()
-		if noRoute || err == nil && reply.Authoritative && len(reply.Answer) > 0 {
+		servesZone := err == nil && reply.Authoritative && len(reply.Answer) > 0
+		if noRoute || servesZone {
 			return []witness{{addr: a, zone: zone, untested: noRoute}}
 		}
 		return nil
