@@ -32,6 +32,7 @@ nav:
       - guides/delegation.md
       - guides/dnssec.md
       - guides/tls.md
+      - guides/certificates.md
       - guides/acme.md
       - guides/dynamic.md
       - guides/automation.md
