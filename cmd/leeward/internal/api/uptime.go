@@ -32,6 +32,12 @@ type NameTarget struct {
 	LastFailure *Failure `json:"last_failure"` // null: none is known
 }
 
+// The roles of targets.
+const (
+	RolePrimary = "primary" // it has all clients in calm times
+	RoleStandby = "standby" // it gets clients only while others are out of service
+)
+
 // Failure is a time in which a target was down.
 type Failure struct {
 	Start time.Time  `json:"start"`

@@ -138,39 +138,48 @@ func TestFirstLine(t *testing.T) {
 		// Addresses.
 		{two, "", "ok", "www is up"},
 		{two, aRefuses + ";" + bAnswers503, "down", "DOWN: www has no working server"},
-		{two, aRefuses, "moved", "www is up, now on 198.51.100.20. 192.0.2.10 refuses connections"},
-		{two, bAnswers503, "at-risk", "www is up, but has no standby: 198.51.100.20 answers 503"},
-		{two, a + "=drained", "maintenance", "www is on 198.51.100.20 until 04:00 UTC: new disk"},
-		{three, bAnswers503, "at-risk", "www is up, but has lost a standby: 198.51.100.20 answers 503"},
+		{two, aRefuses, "moved",
+			"www is up, now on the standby (198.51.100.20). The primary (192.0.2.10) refuses connections"},
+		{two, bAnswers503, "at-risk", "www is up, but has no standby: the standby (198.51.100.20) answers 503"},
+		{two, a + "=drained", "maintenance", "www is on the standby (198.51.100.20) until 04:00 UTC: new disk"},
+		{three, bAnswers503, "at-risk", "www is up, but has lost a standby: a standby (198.51.100.20) answers 503"},
 		{three, aRefuses + ";" + bAnswers503, "moved",
-			"www is up, now on 203.0.113.30. 192.0.2.10 refuses connections, 198.51.100.20 answers 503"},
+			"www is up, now on a standby (203.0.113.30). The primary (192.0.2.10) refuses connections, " +
+				"a standby (198.51.100.20) answers 503"},
 		{steered("www", check+"policy=all", a, b, c), b + "=certificate has expired", "moved",
 			"www is up, now on 192.0.2.10, 203.0.113.30. 198.51.100.20 fails its check (certificate has expired)"},
 		{two, a + "=lossy;" + b + "=lossy", "moved",
-			"www works only in part, on 192.0.2.10. 192.0.2.10 fails some requests, 198.51.100.20 fails some requests"},
+			"www works only in part, on the primary (192.0.2.10). " +
+				"The primary (192.0.2.10) fails some requests, the standby (198.51.100.20) fails some requests"},
 
 		// Servers whose pages arrive.
-		{two, a + slow, "moved", "www is up, now on 198.51.100.20. 192.0.2.10 is slow"},
+		{two, a + slow, "moved", "www is up, now on the standby (198.51.100.20). The primary (192.0.2.10) is slow"},
 		{two, a + slow + ";" + b + slow, "at-risk",
-			"www is up, but slow, on 192.0.2.10: 192.0.2.10 is slow, 198.51.100.20 is slow"},
+			"www is up, but slow, on the primary (192.0.2.10): the primary (192.0.2.10) is slow, " +
+				"the standby (198.51.100.20) is slow"},
 		{two, aRefuses + ";" + b + slow, "moved",
-			"www is up, but slow, on 198.51.100.20. 192.0.2.10 refuses connections, 198.51.100.20 is slow"},
+			"www is up, but slow, on the standby (198.51.100.20). " +
+				"The primary (192.0.2.10) refuses connections, the standby (198.51.100.20) is slow"},
 		{two, a + "=status 429;" + bAnswers503, "at-risk",
-			"www is probably up, on 192.0.2.10: 192.0.2.10 answers the probes with 429, 198.51.100.20 answers 503"},
+			"www is probably up, on the primary (192.0.2.10): " +
+				"the primary (192.0.2.10) answers the probes with 429, the standby (198.51.100.20) answers 503"},
 
 		// Drains beside failures.
-		{two, a + "=drained;" + aRefuses, "maintenance", "www is on 198.51.100.20 until 04:00 UTC: new disk"},
-		{two, a + "=drained;" + bAnswers503, "at-risk", "www is up, but has no standby: 198.51.100.20 answers 503"},
+		{two, a + "=drained;" + aRefuses, "maintenance",
+			"www is on the standby (198.51.100.20) until 04:00 UTC: new disk"},
+		{two, a + "=drained;" + bAnswers503, "at-risk",
+			"www is up, but has no standby: the standby (198.51.100.20) answers 503"},
 		{two, aRefuses + ";" + b + "=drained", "moved",
-			"www is up, now on 198.51.100.20. 192.0.2.10 refuses connections"},
+			"www is up, now on the standby (198.51.100.20). The primary (192.0.2.10) refuses connections"},
 		{two, aRefuses + ";" + b + "=drained;" + bAnswers503, "down", "DOWN: www has no working server"},
 		{two, a + "=drained;" + b + "=drained", "maintenance",
-			"www has only drained servers, and stays on 192.0.2.10 until 04:00 UTC: new disk"},
+			"www has only drained servers, and stays on the primary (192.0.2.10) until 04:00 UTC: new disk"},
 
 		// Settings of the policy.
 		{steered("www", failover+"; return=manual", a, b), "", "ok", "www is up"},
 		{steered("www", failover+"; return=manual", a, b), a + "=left", "moved",
-			"www is up, now on 198.51.100.20. 192.0.2.10 works again, and waits for: leeward return www"},
+			"www is up, now on the standby (198.51.100.20). The primary (192.0.2.10) works again, " +
+				"and waits for: leeward return www"},
 		{steered("www", check+"policy=all; min=2; fallback="+c, a, b), aRefuses, "moved",
 			"www is now on its fallback (fewer than min=2 are up). 192.0.2.10 refuses connections"},
 		{steered("www", check+"policy=all; min=2; empty=closed", a, b), aRefuses, "down",
@@ -186,19 +195,24 @@ func TestFirstLine(t *testing.T) {
 
 		// Both families.
 		{both, "2001:db8::a=timeout;2001:db8::b=timeout", "moved",
-			"www is up, but only over IPv4. 2001:db8::a does not answer, 2001:db8::b does not answer"},
-		{both, "2001:db8::a=timeout", "moved", "www is up, but only over IPv4. 2001:db8::a does not answer"},
-		{both, "2001:db8::b=timeout", "at-risk", "www is up, but has lost a standby: 2001:db8::b does not answer"},
+			"www is up, but only over IPv4. The primary (2001:db8::a) does not answer, " +
+				"the standby (2001:db8::b) does not answer"},
+		{both, "2001:db8::a=timeout", "moved",
+			"www is up, but only over IPv4. The primary (2001:db8::a) does not answer"},
+		{both, "2001:db8::b=timeout", "at-risk",
+			"www is up, but has lost a standby: the standby (2001:db8::b) does not answer"},
 		{strings.Replace(both, check, check+"return=manual; ", 1), aRefuses + ";" + a + "=left;2001:db8::a=left",
-			"moved", "www is up, now on 198.51.100.20. 192.0.2.10 refuses connections"},
+			"moved", "www is up, now on the standby (198.51.100.20). The primary (192.0.2.10) refuses connections"},
 		{both, aRefuses + ";" + bAnswers503, "down", "DOWN: www has no working server for IPv4"},
 
 		// Hosts.
 		{hosts, "a.example.net=timeout;b.example.net=timeout", "down", "DOWN: www has no working server"},
-		{hosts, "a.example.net=timeout", "moved", "www is up, now on b.example.net. a.example.net does not answer"},
+		{hosts, "a.example.net=timeout", "moved",
+			"www is up, now on the standby (b.example.net). The primary (a.example.net) does not answer"},
 		{hosts, "b.example.net=unresolved", "at-risk",
-			"www is up, but has no standby: b.example.net cannot be resolved"},
-		{hosts, "a.example.net=drained", "maintenance", "www is on b.example.net until 04:00 UTC: new disk"},
+			"www is up, but has no standby: the standby (b.example.net) cannot be resolved"},
+		{hosts, "a.example.net=drained", "maintenance",
+			"www is on the standby (b.example.net) until 04:00 UTC: new disk"},
 
 		// Colos and uplinks.
 		{ordered, ams + ";" + iad, "down", "DOWN: www has no working server"},
@@ -219,14 +233,20 @@ func TestFirstLine(t *testing.T) {
 		{many, "", "ok", "All 400 names are up"},
 		{many, aRefuses + ";" + bAnswers503, "down", "DOWN: n000 and 399 more names have no working server"},
 		{many, aRefuses, "moved",
-			"n000 and 399 more names are up, now on 198.51.100.20. 192.0.2.10 refuses connections"},
+			"n000 and 399 more names are up, now on the standby (198.51.100.20). " +
+				"The primary (192.0.2.10) refuses connections"},
 		{many, bAnswers503, "at-risk",
-			"n000 and 399 more names are up, but have no standby: 198.51.100.20 answers 503"},
+			"n000 and 399 more names are up, but have no standby: the standby (198.51.100.20) answers 503"},
 		{many, a + "=drained", "maintenance",
-			"n000 and 399 more names are on 198.51.100.20 until 04:00 UTC: new disk"},
+			"n000 and 399 more names are on the standby (198.51.100.20) until 04:00 UTC: new disk"},
 		{many + colos, aRefuses + ";" + ams, "moved",
 			"n000 and 400 more names are up, but have lost servers. " +
-				"colo ams does not answer, 192.0.2.10 refuses connections"},
+				"colo ams does not answer, the primary (192.0.2.10) refuses connections"},
+		{two + steered("x", check+"policy=failover; order="+c+","+b, b, c), aRefuses + ";" + c + "=timeout", "moved",
+			"www and 1 more name are up, now on the standby (198.51.100.20). " +
+				"The primary (203.0.113.30) does not answer, the primary (192.0.2.10) refuses connections"},
+		{two + steered("x", check+"policy=all", a, b), aRefuses, "moved", // the names give a server different roles
+			"www and 1 more name are up, now on 198.51.100.20. 192.0.2.10 refuses connections"},
 		{many + ordered, aRefuses + ";" + ams + ";" + iad, "down", "DOWN: www has no working server"},
 	} {
 		got := Of(factsOf(t, row.records, strings.Split(row.events, ";")...)).All()
@@ -243,10 +263,10 @@ func TestBlindNode(t *testing.T) {
 
 	const cause = " does not answer this node, whose own line may be at fault"
 	for own, want := range map[string]string{
-		a: "at-risk: www.example.com is up, but has no standby: " + b + cause,
-		b: "moved: www.example.com is up, now on " + b + ". " + a + cause,
-		c: "at-risk: www.example.com may be down: 192.0.2.10 does not answer this node, whose own line may be at fault, " +
-			"198.51.100.20 does not answer this node, whose own line may be at fault",
+		a: "at-risk: www.example.com is up, but has no standby: the standby (" + b + ")" + cause,
+		b: "moved: www.example.com is up, now on the standby (" + b + "). The primary (" + a + ")" + cause,
+		c: "at-risk: www.example.com may be down: the primary (" + a + ")" + cause +
+			", the standby (" + b + ")" + cause,
 	} {
 		view := factsOf(t, steered("www", failover, a, b)).View
 		f := steering.Facts{Stale: 1, Now: now, Self: steering.Member{Name: "ns"},
@@ -297,7 +317,8 @@ func TestEarlierOutage(t *testing.T) {
 func TestCustomer(t *testing.T) {
 	f := factsOf(t, steered("www", failover, a, b), a+"=drained")
 	f.Drains = nil
-	if got := Of(f).All().Text; got != "www.example.com is on 198.51.100.20: 192.0.2.10 is drained" {
+	const want = "www.example.com is on the standby (198.51.100.20): the primary (192.0.2.10) is drained"
+	if got := Of(f).All().Text; got != want {
 		t.Errorf("the owner reads %q", got)
 	}
 
@@ -332,8 +353,9 @@ func BenchmarkOf(bench *testing.B) {
 func TestAllClear(t *testing.T) {
 	www, shop := steered("www", failover, a, b), steered("shop", failover, a, b)
 	for _, row := range []struct{ records, want string }{
-		{www, "www.example.com is up, on 192.0.2.10"},
-		{www + shop + steered("other", check, c), "shop.example.com and 1 more name are up, on 192.0.2.10"},
+		{www, "www.example.com is up, on the primary (192.0.2.10)"},
+		{www + shop + steered("other", check, c),
+			"shop.example.com and 1 more name are up, on the primary (192.0.2.10)"},
 		{www + steered("shop", check+"policy=all", b, c), "shop.example.com and 1 more name are up"},
 	} {
 		got := Of(factsOf(t, row.records)).At([]steering.Place{must(steering.ParsePlace(b))}, false, time.Time{})

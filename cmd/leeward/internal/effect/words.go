@@ -159,7 +159,15 @@ func (r *Report) line(e api.Effect, groups []*group) string {
 	case api.EffectAtRisk:
 		return strings.TrimSuffix(text+": "+r.causes(groups), ": ")
 	}
-	return strings.TrimSuffix(text+". "+r.causes(groups), ". ")
+	return strings.TrimSuffix(text+". "+asSentence(r.causes(groups)), ". ")
+}
+
+// asSentence capitalizes an article at the start of a text. Names, hosts and colos keep their spelling.
+func asSentence(text string) string {
+	if strings.HasPrefix(text, "the ") || strings.HasPrefix(text, "a ") {
+		return strings.ToUpper(text[:1]) + text[1:]
+	}
+	return text
 }
 
 // Known returns a name as its owner knows it, without the final dot. If a domain stays at its DNS hoster, leeward init
@@ -224,11 +232,23 @@ func (r *Report) describe(e api.Effect, groups []*group) string {
 			s = notLive
 		}
 	}
-	text := subject + " " + strings.Replace(s[number], "WHERE", util.FirstFew(first.on, mostPlaces, " and "), 1)
+	text := subject + " " + s[number]
+	if strings.Contains(s[number], "WHERE") {
+		text = subject + " " + strings.Replace(s[number], "WHERE", where(first.on, groups), 1)
+	}
 	if !slices.ContainsFunc(groups, func(g *group) bool { return g.minimum == 0 || g.minimum != first.minimum }) {
 		text += fmt.Sprintf(" (fewer than min=%d are up)", first.minimum)
 	}
 	return text
+}
+
+// where lists the first of the places that have the clients of some groups, with their roles.
+func where(places []string, groups []*group) string {
+	places = slices.Clone(places)
+	for i, place := range places[:min(len(places), mostPlaces)] {
+		places[i] = withRole(place, groups)
+	}
+	return util.FirstFew(places, mostPlaces, " and ")
 }
 
 // allClear says where the clients of some groups at the level ok are. It changes the groups.
@@ -257,6 +277,8 @@ func (r *Report) calmLine(e api.Effect, groups []*group) string {
 		return r.Known(groups[0].Names[0].Bare()) + " is up"
 	case unknown:
 		return fmt.Sprintf("None of %d names is known to fail; some are not checked yet", e.Names)
+	case e.Names == 2:
+		return "Both names are up"
 	}
 	return fmt.Sprintf("All %d names are up", e.Names)
 }
@@ -270,7 +292,7 @@ func (r *Report) causes(groups []*group) string {
 			for _, t := range util.Filter(g.absent, wanted) {
 				if name := r.culprit(t); !seen[name] && !g.onlyFollows(t) {
 					if seen[name] = true; len(list) < mostCauses {
-						list = append(list, name+" "+r.cause(t))
+						list = append(list, withRole(name, groups)+" "+r.cause(t))
 					}
 				}
 			}

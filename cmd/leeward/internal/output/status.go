@@ -41,7 +41,7 @@ func (show StatusParts) Print(out *Screen, s api.Status) {
 	if s.NetworkDigest != "" && len(s.Colos) > 0 && (show.All || show.Votes) {
 		fmt.Fprintf(out, "network %s, verdicts %s\n", s.NetworkDigest, s.VerdictDigest)
 	}
-	if s.Beacon != nil {
+	if s.Beacon != nil && (show.All || s.Beacon.CutsTotal+s.Beacon.OvertakesTotal > 0) {
 		out.Item("", BeaconSummary(s.Beacon), Normal)
 	}
 	printVoters(out, s.Dynamic)

@@ -49,7 +49,7 @@ func readable(t *testing.T) {
 			{Name: "ns2-lhr", Colo: "lhr", State: "alive", HeartbeatAge: "0.7s", ClockSkew: "0.0s", Version: "1.0.0", NetworkDigest: "51b5e00d0537760a", VerdictDigest: "e053534313ec5a52", Address: "198.51.100.1:7946"}},
 		Zones: []api.Zone{{Origin: "shop.example.", Source: "file", Serial: 2026112801, FileSerial: 2026112801, Records: 40, Steered: 2, Loaded: since}}}
 
-	well.Effect = api.Effect{Level: "ok", Text: "All 2 names are up", Names: 2}
+	well.Effect = api.Effect{Level: "ok", Text: "Both names are up", Names: 2}
 
 	outage := well
 	outage.Effect = api.Effect{Level: "down", Text: "DOWN: api.shop.example has no working server", Names: 1}
@@ -91,6 +91,15 @@ func TestStatusOfUnknownColos(t *testing.T) {
 		Names: api.NameList{Total: 1, Unknown: 1, Names: []api.SteeredName{name}}})
 	if !strings.HasPrefix(got, "www is not checked yet\n\n") || !strings.Contains(got, "www   unknown") {
 		t.Error(got)
+	}
+}
+
+func TestStatusOmitsCalmBeacon(t *testing.T) {
+	for cuts, shown := range []bool{false, true} {
+		got := onScreen(StatusParts{}, api.Status{Beacon: &api.Beacon{Mode: api.BeaconOn, CutsTotal: cuts}})
+		if strings.Contains(got, "beacon in mode on") != shown {
+			t.Errorf("%d cuts:\n%s", cuts, got)
+		}
 	}
 }
 

@@ -383,7 +383,7 @@ func (s Service) public() publicService {
 	states := map[string]state{"well": well, "degraded": disturbed, "down": down, "drained": maintenance}
 	p := publicService{Name: s.Title, State: worseOf(noData, states[s.History.State]), Uptime: s.History.History.Uptime}
 	if p.Label = p.State.Label(); p.State == disturbed && s.Level == api.EffectMoved {
-		p.Label = api.EffectMoved
+		p.Label = "available" // visitors would read "moved" as a new address
 	}
 
 	days := make([]api.Bucket, serviceDays)

@@ -361,8 +361,9 @@ func TestSummaryOfServices(t *testing.T) {
 	}
 }
 
-func TestServiceHasTheWordOfStatus(t *testing.T) {
-	for level, want := range map[string]string{api.EffectMoved: "moved", api.EffectAtRisk: "at risk"} {
+// Visitors would read "moved" as a new address.
+func TestWordForService(t *testing.T) {
+	for level, want := range map[string]string{api.EffectMoved: "available", api.EffectAtRisk: "at risk"} {
 		o := options()
 		o.Services = []Service{{Title: "A", Level: level, History: api.NameHistory{State: "degraded"}}}
 		if html := getPage(t, o, nil, "/"); !strings.Contains(html, `A</span> <span class="state disturbed">`+want+"<") {

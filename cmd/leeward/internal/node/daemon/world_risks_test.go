@@ -376,7 +376,7 @@ func TestWorldsAskSecondaryOfDelegation(t *testing.T) {
 // The incident starts a test, so its message knows what clients really get.
 func TestWorldSaysUpOnlyIfNameLeadsHere(t *testing.T) {
 	for record, want := range map[string]string{
-		"www CNAME www.leeward": "www.example.com is up, now on 100.66.0.10",
+		"www CNAME www.leeward": `www.example.com is up, now on the standby \(100.66.0.10\)`,
 		"www A 100.65.0.10":     "DOWN: www.example.com does not lead to Leeward",
 		"www A 100.70.0.10":     "www.example.com may be down",
 	} {

@@ -96,7 +96,7 @@ function drawSession() {
   patch($('role'), caller?.name ? `${role} as ${caller.name}` : role ? `${role} · sign in` : 'Sign in')
   patch($('about'), status && [
     may('operate') && `${status.node}${status.colo && ` in ${status.colo}`}, Leeward ${status.version}. `,
-    'Updated ', time(world.now), `. Times are those of ${timeZone}.`,
+    'Updated ', time(world.now), `. Times are in ${timeZone}.`,
   ])
 }
 
