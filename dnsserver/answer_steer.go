@@ -14,6 +14,7 @@ func (a *responder) steer(rs *outRRset) {
 	var client steering.Client
 	a.decide(rs, &client)
 	a.record(rs, &client)
+	a.countTargets(rs)
 }
 
 // decide makes the choice for a steered RRset, and limits its TTL.
@@ -44,6 +45,42 @@ func (a *responder) record(rs *outRRset, client *steering.Client) {
 	if a.ahead != nil {
 		a.ahead.choices, a.ahead.tally = a.ahead.choices+1, cell
 	}
+}
+
+// countTargets counts an answer for each target that it has.
+func (a *responder) countTargets(rs *outRRset) {
+	reach, choice := rs.set.Reach(), &rs.choice
+	if a.view.Given == nil || a.trace != nil || choice.Row >= steering.RowFallback {
+		return
+	}
+
+	runs := reach.Runs()
+	if reach.HasHosts() {
+		a.countTarget(rs, reach.Chosen(choice))
+		return
+	}
+	if at, ok := choice.Single(); ok {
+		a.countTarget(rs, &runs[at])
+		return
+	}
+	for i := range runs {
+		if choice.Gives(&runs[i], rs.verdicts) {
+			a.countTarget(rs, &runs[i])
+		}
+	}
+}
+
+func (a *responder) countTarget(rs *outRRset, run *steering.Run) {
+	given := a.view.Given
+	cell := given.claim(GivenKeyOf(rs.set.Owner, *run, a.view.Network))
+	if a.ahead == nil {
+		given.count(cell, 1)
+		return
+	}
+
+	given.count(cell, a.ahead.queries)
+	a.ahead.targets++
+	a.ahead.given = cell
 }
 
 // choose makes the choice for the client. It looks up only those properties of the client that the choice depends on.
@@ -207,6 +244,9 @@ func (a *responder) chooseTarget(
 	to, service := set.Targets().Of(set.Reach(), &rs.choice, qtype)
 	if to == nil || to.Reach() == nil || a.trace != nil { // steered addresses are counted when they are written
 		a.record(&rs, &client)
+	}
+	if to != nil && to.Reach() == nil {
+		a.countTargets(&rs)
 	}
 	return to, service, rs.ttl
 }

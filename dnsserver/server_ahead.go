@@ -17,7 +17,8 @@ func mayDiffer(v, w *View) bool {
 	return v.Zones != w.Zones || v.Network != w.Network || v.Map != w.Map || !v.Verdicts.ChoosesLike(w.Verdicts) ||
 		v.TTL != w.TTL || v.Preempt != w.Preempt || v.UDPSize != w.UDPSize ||
 		(v.Cookies == nil) != (w.Cookies == nil) ||
-		v.Incomplete != w.Incomplete || v.Lacks != w.Lacks || v.Hosts != w.Hosts || v.Private != w.Private
+		v.Incomplete != w.Incomplete || v.Lacks != w.Lacks || v.Hosts != w.Hosts || v.Private != w.Private ||
+		v.Given != w.Given
 }
 
 // Audience says which clients get the same response.
@@ -60,6 +61,8 @@ type aheadClients struct {
 
 	choices int       // number of steered RRsets that are counted
 	tally   tallyCell // counter of the last, if it has only one
+	targets int       // number of targets that are counted
+	given   givenCell // counter of the last
 }
 
 // hasGroup reports whether the group replaces what the client map says about the client. c may be nil.

@@ -111,6 +111,7 @@ func TestAheadMayDiffer(t *testing.T) {
 		{"Verdicts", func(v *View) { v.Verdicts = steering.Judge(w.network, steering.Facts{}) }, false}, // new, with the same result
 		{"Hosts", func(v *View) { v.Hosts = &Hosts{} }, true},
 		{"Private", func(v *View) { v.Private = &Private{} }, true},
+		{"Given", func(v *View) { v.Given = new(Given) }, true}, // prepared answers name its counters
 		{"TTL", func(v *View) { v.TTL.Max++ }, true},
 		{"Preempt", func(v *View) { v.Preempt = !v.Preempt }, true},
 		{"Incomplete", func(v *View) { v.Incomplete = true }, true},

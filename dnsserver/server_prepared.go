@@ -82,6 +82,7 @@ type preparedAnswer struct {
 	flags  uint16
 	counts [headerSize - answerSection]byte
 	tally  tallyCell
+	given  givenCell
 
 	row                                        steering.Row
 	rowByAddress, chose, manual, stale, scoped bool
@@ -188,7 +189,7 @@ func (t *answerTable) find(key []byte) (slot *tableSlot, tag tableSlot, state in
 //	is steered during a ramp or a partial drain                      unprepared
 //	depends on the region, which is not given                        perRegion
 //	is an error, or is truncated                                     unprepared
-//	needs more than one counter of the Tally                         unprepared
+//	needs more than one counter of the Tally, or of Given            unprepared
 //	changes with the ID (rotation) or the case of letters (DNAME)    unprepared
 //	otherwise                                                        its offset
 func (t *answerTable) prepare(a *responder, key []byte, region *steering.Region) (state int) {
@@ -204,7 +205,7 @@ func (t *answerTable) prepare(a *responder, key []byte, region *steering.Region)
 		return perRegion
 	case !ok:
 		return unprepared
-	case c.choices > 1, c.choices == 1 && c.tally == tallyCell{}:
+	case c.choices > 1, c.targets > 1, c.choices == 1 && c.tally == tallyCell{}:
 		return unprepared
 	}
 
@@ -214,6 +215,7 @@ func (t *answerTable) prepare(a *responder, key []byte, region *steering.Region)
 		flags:        b.reply.flags & flagAA,
 		counts:       [len(preparedAnswer{}.counts)]byte(b.reply.out[answerSection:]),
 		tally:        t.clients.tally,
+		given:        t.clients.given,
 		row:          b.row,
 		rowByAddress: b.rowByAddress,
 		chose:        b.chose,
@@ -273,6 +275,7 @@ func (t *answerTable) copyAnswer(a *responder, at int, key []byte, region *steer
 	}
 	if answer.tally != (tallyCell{}) {
 		a.view.Tally.count(answer.tally, 1)
+		a.view.Given.count(answer.given, 1)
 		a.view.Asked.add(region, 1)
 	}
 	return true

@@ -3,6 +3,7 @@ package dnsserver
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	global "math/rand"
 	"math/rand/v2"
 	"net/netip"
@@ -41,6 +42,10 @@ func (s *twoServers) publish(v *View) {
 		view := *v
 		view.Cookies = &Cookies{now: func() time.Time { return time.Unix(1e9, 0) }}
 		view.Tally, view.Asked, view.Contact = NewTally(v.Network), NewAsked(len(v.Map.Regions())), NewContact(nil)
+		view.Given = new(Given)
+		if last := server.View(); last != nil {
+			view.Given = last.Given // another one would discard the prepared answers
+		}
 		server.Publish(&view)
 	}
 }
@@ -142,7 +147,7 @@ func allCounts(s *Server) string {
 	for region := range v.Asked.Regions() {
 		fmt.Fprint(&text, " ", v.Asked.Count(region))
 	}
-	fmt.Fprint(&text, v.Contact.anyone.Load())
+	fmt.Fprint(&text, v.Contact.anyone.Load(), maps.Collect(v.Given.Take()))
 	return text.String()
 }
 

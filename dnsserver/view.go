@@ -32,6 +32,7 @@ type View struct {
 	KeepAlive time.Duration // idle timeout of TCP connections, as sent to clients (RFC 7828)
 
 	Tally *Tally // counts steered answers by colo
+	Given *Given // counts steered answers by name and target; nil: not counted
 	Asked *Asked // counts steered answers by region; nil: not counted
 
 	Proxy   []netip.Prefix // addresses of proxies; their packets and connections must begin with a PROXY header

@@ -46,6 +46,7 @@ type Monitor struct {
 	prober   *probe.Prober
 	stop     func() // stops the prober, and waits for it; nil while it does not run
 	tally    *dnsserver.Tally
+	given    dnsserver.Given
 	counters coloload.Counters // empty if no colo has a capacity or a load
 	demand   coloload.Demand
 	members  []steering.Member // among which the targets of probes are divided

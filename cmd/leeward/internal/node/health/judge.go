@@ -76,6 +76,7 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 	view.Network, view.Map, view.Lacks, view.Verdicts = in.Network, clients, lacks, verdicts
 	view.TTL, view.Preempt = rules.TTL, rules.Preempt
 	view.Tally, view.Asked, view.Hosts = m.tally, m.counters.Asked, m.hosts.table
+	view.Given = &m.given
 }
 
 // shareVotes sends the votes of this node to the others, and updates the targets that it probes.
