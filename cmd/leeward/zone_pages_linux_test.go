@@ -18,7 +18,7 @@ var (
 )
 
 // TestZonePages uses the console's pages for zones in a real browser, against leeward serve. Both are in a network
-// namespace without a route out. The steps are in zones.mjs, levels.mjs and signin.mjs.
+// namespace without a route out. The steps are in zones.mjs, levels.mjs, owner.mjs and signin.mjs.
 func TestZonePages(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

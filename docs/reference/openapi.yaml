@@ -730,6 +730,23 @@ components:
         - deleted
         - until
       type: object
+    Delivery:
+      description: Delivery is the result of one message.
+      properties:
+        at:
+          format: date-time
+          type: string
+        error:
+          description: '"": the target has accepted it'
+          type: string
+        node:
+          description: that has sent it
+          type: string
+      required:
+        - at
+        - node
+        - error
+      type: object
     Demand:
       description: Demand is the traffic of a colo, in steered answers per second.
       properties:
@@ -1658,6 +1675,21 @@ components:
         - loaded
         - error
       type: object
+    Heartbeat:
+      description: Heartbeat is the state of the requests to incidents.heartbeat.
+      properties:
+        failure:
+          description: 'why the last request has failed; "": it has not'
+          type: string
+        last_test:
+          anyOf:
+            - $ref: '#/components/schemas/Delivery'
+            - type: "null"
+          description: as in NotifyTarget
+      required:
+        - failure
+        - last_test
+      type: object
     Hello:
       description: Hello is the event "hello", the first one.
       properties:
@@ -2326,6 +2358,9 @@ components:
         policy:
           description: 'text of its _steer record; "": the nearest colo answers'
           type: string
+        policy_words:
+          description: what the policy does, in a few sentences
+          type: string
         state:
           description: well, degraded (at risk or moved), down, drained or no-data
           type: string
@@ -2344,6 +2379,7 @@ components:
         - level
         - health
         - targets
+        - policy_words
       type: object
     NameHealth:
       description: NameHealth is the health of a steered name. If its A and AAAA records differ in health, the worse one counts. But a name with a healthy IPv4 address is never worse than "reduced".
@@ -2485,6 +2521,15 @@ components:
             - type: number
             - type: "null"
           description: 'time of this node''s recent probes; null: none, or they fail'
+        role:
+          description: 'primary or standby; "": it shares the clients with other targets'
+          type: string
+        serving:
+          description: this node gives it to some clients now
+          type: boolean
+        stale:
+          description: 'the last verdict, which stays because no vote is fresh; "": not stale'
+          type: string
         state:
           description: well, degraded (at risk or lossy), down, drained or no-data
           type: string
@@ -2498,11 +2543,66 @@ components:
         - addresses
         - colo
         - check
+        - role
+        - serving
         - state
         - measured
+        - stale
         - cause
         - probe_ms
         - last_failure
+      type: object
+    NotifyTarget:
+      description: NotifyTarget is a receiver of notifications.
+      properties:
+        delay_seconds:
+          description: shorter trouble is not sent
+          type: integer
+        failure:
+          description: 'why this node cannot deliver a notification now; "": none has failed'
+          type: string
+        last_sent:
+          anyOf:
+            - $ref: '#/components/schemas/Delivery'
+            - type: "null"
+          description: 'last start or end of an incident, from any node; null: none in 7 days'
+        last_test:
+          anyOf:
+            - $ref: '#/components/schemas/Delivery'
+            - type: "null"
+          description: 'from this node; null: none since it started or the target changed'
+        level:
+          description: 'lowest level that it gets, as in Effect; "": all'
+          type: string
+        name:
+          type: string
+      required:
+        - name
+        - level
+        - delay_seconds
+        - failure
+        - last_sent
+        - last_test
+      type: object
+    NotifyTargets:
+      description: NotifyTargets lists where a node sends notifications. It has no URLs, because they are secret.
+      properties:
+        heartbeat:
+          anyOf:
+            - $ref: '#/components/schemas/Heartbeat'
+            - type: "null"
+          description: 'null: incidents.heartbeat is not set'
+        node:
+          type: string
+        targets:
+          description: incidents.webhooks, and incidents.exec
+          items:
+            $ref: '#/components/schemas/NotifyTarget'
+          type: array
+      required:
+        - node
+        - targets
+        - heartbeat
       type: object
     NotifyTest:
       description: NotifyTest has the results of a test message to each target.
@@ -3801,8 +3901,18 @@ components:
         name:
           description: such as "www.example.com."
           type: string
+        primaries:
+          description: 'addresses, host or colo of the primary; empty: there is none'
+          items:
+            type: string
+          type: array
         serving:
           description: 'if nothing is healthy: what still serves clients, such as a slow server'
+          items:
+            type: string
+          type: array
+        standbys:
+          description: targets that get clients only while others are out of service
           items:
             type: string
           type: array
@@ -3828,10 +3938,17 @@ components:
         - cause
         - level
         - serving
+        - primaries
+        - standbys
       type: object
     TargetHistory:
       description: TargetHistory is the past of a target.
       properties:
+        answers:
+          description: 'by bucket: answers of this node that had the target; null: not counted'
+          items:
+            type: integer
+          type: array
         history:
           $ref: '#/components/schemas/Series'
         target:
@@ -3840,6 +3957,7 @@ components:
       required:
         - target
         - history
+        - answers
       type: object
     TestedTarget:
       description: TestedTarget is the result of one test message.
@@ -5242,7 +5360,7 @@ paths:
             items:
               type: string
             type: array
-        - description: 1h, 24h, 30d or 90d; default 24h. Probe times are kept for 30 days
+        - description: 1h, 24h, 30d or 90d; default 24h. Probe times and answers are kept for 30 days
           in: query
           name: span
           schema:
@@ -5273,7 +5391,7 @@ paths:
         - {}
         - token: []
         - certificate: []
-      summary: Uptime and probe time of steered names, as this node has seen them
+      summary: Uptime, probe time and answers of steered names, as this node has seen them
       tags:
         - history
       x-role: read
@@ -5566,6 +5684,34 @@ paths:
         - names
       x-role: read
       x-scoped: true
+  /v1/notify:
+    get:
+      operationId: get_v1_notify
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/NotifyTargets'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: Targets of notifications, and their last deliveries
+      tags:
+        - notify
+      x-role: read
   /v1/notify/test:
     post:
       operationId: post_v1_notify_test

@@ -44,6 +44,11 @@ func changeRoutes(node *control.Control, notifier *incidents.Notifications) []Ro
 			Handle: withBody(func(request api.ReloadRequest, _ *http.Request, _ Caller) (any, error) {
 				return node.Reload(request)
 			})},
+		{Method: "GET", Pattern: "/v1/notify", Role: RoleRead, Reply: api.NotifyTargets{},
+			Summary: "Targets of notifications, and their last deliveries",
+			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) {
+				return notifier.NotifyTargets(r.Context()), nil
+			})},
 		{Method: "POST", Pattern: notifyPath, Role: RoleAdmin, Summary: "Send a test notification to each target in use",
 			Long: true, Reply: api.NotifyTest{},
 			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return notifier.NotifyTest(r.Context()), nil })},

@@ -77,6 +77,7 @@ var rules = map[string]rule{
 	"GET /v1/keys":                     {operators, 409, ""},
 	"GET /v1/challenges":               {operators, 200, ""},
 	"GET /v1/log/level":                {operators, 200, ""},
+	"GET /v1/notify":                   {operators, 200, ""},
 	"GET /v1/incidents":                {operators, 200, ""},
 	"GET /v1/incidents/{id}":           {operators, 404, ""},
 	"GET /v1/zones/{zone}/diff":        {operators, 409, ""},

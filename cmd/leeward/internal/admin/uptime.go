@@ -40,10 +40,11 @@ func uptimeRoutes(node *uptime.Recorder) []Route {
 		{Method: "GET", Pattern: "/v1/names/{name}", Role: RoleRead, Scoped: true, Reply: api.Name{}, Handle: one,
 			Summary: "A steered name with the states of its targets"},
 		{Method: "GET", Pattern: "/v1/history", Role: RoleRead, Scoped: true, Reply: api.History{},
-			Summary: "Uptime and probe time of steered names, as this node has seen them", Handle: replyWith(history),
+			Summary: "Uptime, probe time and answers of steered names, as this node has seen them",
+			Handle:  replyWith(history),
 			Query: []Param{
 				{Name: "name", Words: "a steered name; up to 200, or 10 with targets", Required: true, Many: true},
-				{Name: "span", Words: "1h, 24h, 30d or 90d; default 24h. Probe times are kept for 30 days"},
+				{Name: "span", Words: "1h, 24h, 30d or 90d; default 24h. Probe times and answers are kept for 30 days"},
 				{Name: "targets", Words: "true: also the history of each target"},
 			}},
 	}

@@ -38,6 +38,36 @@ type Incident struct {
 	Effect *Effect `json:"effect"` // on its names, as they are now; null: it has ended, or concerns no name
 }
 
+// NotifyTargets lists where a node sends notifications. It has no URLs, because they are secret.
+type NotifyTargets struct {
+	Node      string         `json:"node"`
+	Targets   []NotifyTarget `json:"targets"`   // incidents.webhooks, and incidents.exec
+	Heartbeat *Heartbeat     `json:"heartbeat"` // null: incidents.heartbeat is not set
+}
+
+// NotifyTarget is a receiver of notifications.
+type NotifyTarget struct {
+	Name     string    `json:"name"`
+	Level    string    `json:"level"`         // lowest level that it gets, as in Effect; "": all
+	Delay    int       `json:"delay_seconds"` // shorter trouble is not sent
+	Failure  string    `json:"failure"`       // why this node cannot deliver a notification now; "": none has failed
+	LastSent *Delivery `json:"last_sent"`     // last start or end of an incident, from any node; null: none in 7 days
+	LastTest *Delivery `json:"last_test"`     // from this node; null: none since it started or the target changed
+}
+
+// Heartbeat is the state of the requests to incidents.heartbeat.
+type Heartbeat struct {
+	Failure  string    `json:"failure"`   // why the last request has failed; "": it has not
+	LastTest *Delivery `json:"last_test"` // as in NotifyTarget
+}
+
+// Delivery is the result of one message.
+type Delivery struct {
+	At    time.Time `json:"at"`
+	Node  string    `json:"node"`  // that has sent it
+	Error string    `json:"error"` // "": the target has accepted it
+}
+
 // NotifyTest has the results of a test message to each target.
 type NotifyTest struct {
 	Targets []TestedTarget `json:"targets"`

@@ -15,6 +15,8 @@ type Name struct {
 	Level   string               `json:"level"`  // as in Effect
 	Health  dnsserver.NameHealth `json:"health"` // as in GET /v1/names
 	Targets []NameTarget         `json:"targets"`
+
+	PolicyWords string `json:"policy_words"` // what the policy does, in a few sentences
 }
 
 // NameTarget is an address, a host or an uplink to which a name sends clients.
@@ -25,8 +27,11 @@ type NameTarget struct {
 	Addresses   []string `json:"addresses"`    // of the name in an uplink, or those that this node has of a host
 	Colo        string   `json:"colo"`         // "": outside all colos
 	Check       string   `json:"check"`        // name or URL; "": only its uplink is probed, if it has one
+	Role        string   `json:"role"`         // primary or standby; "": it shares the clients with other targets
+	Serving     bool     `json:"serving"`      // this node gives it to some clients now
 	State       string   `json:"state"`        // well, degraded (at risk or lossy), down, drained or no-data
 	Measured    string   `json:"measured"`     // the state without regard to drains
+	Stale       string   `json:"stale"`        // the last verdict, which stays because no vote is fresh; "": not stale
 	Cause       string   `json:"cause"`        // why it is measured down or degraded, such as "status 503"
 	ProbeMS     *float64 `json:"probe_ms"`     // time of this node's recent probes; null: none, or they fail
 	LastFailure *Failure `json:"last_failure"` // null: none is known
@@ -66,6 +71,8 @@ type NameHistory struct {
 type TargetHistory struct {
 	Target  string `json:"target"` // as in NameTarget
 	History Series `json:"history"`
+
+	Answers []uint64 `json:"answers"` // by bucket: answers of this node that had the target; null: not counted
 }
 
 // Series is the past of a name or a target, in buckets of equal length.

@@ -4,8 +4,10 @@ import (
 	"slices"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/zones"
 )
 
 // Roles returns api.RolePrimary, api.RoleStandby or "" for each run of an RRset. Targets that share the clients in calm
@@ -33,9 +35,80 @@ func Roles(reach *steering.Reach) []string {
 	return roles
 }
 
-// withRole returns an address or a host with its role, as in "the primary (192.0.2.10)". It adds the role only if that
+// WithRole returns the addresses, hosts or colos that have a role for a lower-case name.
+func (r *Report) WithRole(role string, name zones.Name) (list []string) {
+	view := r.facts.View
+	if view == nil {
+		return nil
+	}
+
+	_, sets := Find(view.Zones, name)
+	for _, set := range sets {
+		reach := set.Reach()
+		for i, has := range Roles(reach) {
+			if has == role {
+				list = util.AppendNew(list, reach.NameOf(view.Network, reach.Runs()[i].Colo))
+			}
+		}
+	}
+	return list
+}
+
+// InAnswers reports for each run of an RRset whether some clients get it now. It asks for a sample of clients, which
+// cannot cover all locations and pins. So without a primary, it adds the healthy targets that are no standby.
+func InAnswers(view *dnsserver.View, reach *steering.Reach) []bool {
+	runs := reach.Runs()
+	given := make([]bool, len(runs))
+	for _, client := range sampleClients(view) {
+		choice := reach.Choose(client, view.Verdicts, view.Preempt)
+		if choice.Row >= steering.RowFallback {
+			continue
+		}
+		for i := range runs {
+			given[i] = given[i] || choice.Gives(&runs[i], view.Verdicts)
+		}
+	}
+
+	row, _ := reach.Row(view.Verdicts)
+	if row != steering.RowHealthy || slices.Contains(Roles(reach), api.RolePrimary) {
+		return given
+	}
+
+	skipsAtRisk := view.Preempt || !reach.ByAddress() // a colo prefers its uplinks that are up
+	for i, t := range newReport(Facts{View: view}).targets(reach) {
+		mayBeSkipped := t.verdict.State == steering.AtRisk && skipsAtRisk
+		hasClients := t.healthy() && !reach.Waits(t.run)
+		if hasClients && !mayBeSkipped {
+			given[i] = true
+		}
+	}
+	return given
+}
+
+// sampleClients returns a client near each colo. While ramps or partial drains divide the clients, it returns one for
+// each slice.
+func sampleClients(view *dnsserver.View) (list []steering.Client) {
+	keys := steering.Key(1)
+	if view.Verdicts.Sliced() {
+		keys = steering.Slices
+	}
+
+	locations := []steering.Location{{}}
+	for _, colo := range view.Network.Colos() {
+		locations = append(locations, colo.Location)
+	}
+	for _, location := range locations {
+		region := steering.NewRegion(view.Network.Nearest(location))
+		for key := range keys {
+			list = append(list, steering.Client{Region: region, Key: key})
+		}
+	}
+	return list
+}
+
+// titled returns an address or a host with its role, as in "the primary (192.0.2.10)". It adds the role only if that
 // is the same in all groups that have the target.
-func withRole(label string, groups []*group) string {
+func titled(label string, groups []*group) string {
 	var titles []string
 	for _, g := range groups {
 		for _, reach := range []*steering.Reach{g.A, g.AAAA} {

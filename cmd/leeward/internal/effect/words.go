@@ -246,7 +246,7 @@ func (r *Report) describe(e api.Effect, groups []*group) string {
 func where(places []string, groups []*group) string {
 	places = slices.Clone(places)
 	for i, place := range places[:min(len(places), mostPlaces)] {
-		places[i] = withRole(place, groups)
+		places[i] = titled(place, groups)
 	}
 	return util.FirstFew(places, mostPlaces, " and ")
 }
@@ -292,7 +292,7 @@ func (r *Report) causes(groups []*group) string {
 			for _, t := range util.Filter(g.absent, wanted) {
 				if name := r.culprit(t); !seen[name] && !g.onlyFollows(t) {
 					if seen[name] = true; len(list) < mostCauses {
-						list = append(list, withRole(name, groups)+" "+r.cause(t))
+						list = append(list, titled(name, groups)+" "+r.cause(t))
 					}
 				}
 			}

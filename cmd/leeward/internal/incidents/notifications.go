@@ -42,7 +42,8 @@ type Notifications struct {
 	senders  atomic.Pointer[[]*notification.Sender]
 	config   atomic.Pointer[config.Incidents] // the newest
 	beat     atomic.Pointer[error]            // of the last heartbeat; nil: none
-	changed  chan struct{}                    // signals a new config
+	tested   lastTest
+	changed  chan struct{} // signals a new config
 }
 
 // NewNotifications returns the notifications of a node. They are sent only while Run is running, and after Configure was called. A zero
@@ -184,36 +185,6 @@ func newTransport(ctx context.Context) http.RoundTripper {
 
 func newHeartbeat(ctx context.Context, c config.Incidents) notification.Heartbeat {
 	return notification.Heartbeat{URL: c.Heartbeat, Transport: newTransport(ctx)}
-}
-
-// TestTargets returns the targets of a configuration and its heartbeat. Their IDs also depend on their levels.
-func TestTargets(ctx context.Context, c config.Incidents, version string) []notification.Target {
-	list := targets(ctx, c, version, slog.New(slog.DiscardHandler))
-	if c.Heartbeat != "" {
-		beat := func(ctx context.Context, _ notification.Message) error { return newHeartbeat(ctx, c).Beat(ctx) }
-		list = append(list, notification.Target{Name: "heartbeat", ID: c.Heartbeat, Send: beat})
-	}
-	for i, t := range list {
-		list[i].ID = notification.Identify(t.ID, t.Level)
-	}
-	return list
-}
-
-// Test sends a test message to each target.
-func Test(ctx context.Context, list []notification.Target, node string) api.NotifyTest {
-	results, message := make([]api.TestedTarget, len(list)), notification.TestMessage(node, time.Now())
-	for i, t := range list {
-		results[i] = api.TestedTarget{Name: t.Name, ID: t.ID}
-		if err := t.Send(ctx, message); err != nil {
-			results[i].Error = err.Error()
-		}
-	}
-	return api.NotifyTest{Targets: results}
-}
-
-// NotifyTest tests the targets that are in use.
-func (n *Notifications) NotifyTest(ctx context.Context) api.NotifyTest {
-	return Test(ctx, TestTargets(ctx, *n.config.Load(), n.version), n.recorder.opts.Node)
 }
 
 // targets returns the targets of a configuration.

@@ -293,11 +293,13 @@ func verdictRank(s steering.State) int {
 
 // VerdictCell returns the table cell for a verdict.
 func VerdictCell(verdict steering.State, stale bool) Coloured {
-	text := verdict.String()
-	if stale {
-		text += " (stale)"
+	switch {
+	case stale && verdict == steering.Up: // no probe supports it
+		return Coloured{"up (stale)", Normal}
+	case stale:
+		return Coloured{verdict.String() + " (stale)", verdictColours[verdict]}
 	}
-	return Coloured{text, verdictColours[verdict]}
+	return Coloured{verdict.String(), verdictColours[verdict]}
 }
 
 func (show StatusParts) printUplinks(out *Screen, s api.Status) {

@@ -283,15 +283,22 @@ func (c *Control) effectFacts(view *dnsserver.View) effect.Facts {
 	return effect.Facts{View: view, Groups: c.Server.NameGroups(view), Aliases: c.aliasesIn(view).sets}
 }
 
-// withLevels adds the level of each name to a list, and the unhealthy targets that serve it.
+// withLevels adds the level of each name to a list, its roles, and the unhealthy targets that serve it.
 func withLevels(list dnsserver.NameList, effects *effect.Report) api.NameList {
 	shown := api.NameList{Total: list.Total, Unhealthy: list.Unhealthy, Reduced: list.Reduced, Unknown: list.Unknown,
 		Matched: list.Matched, Names: make([]api.SteeredName, len(list.Names))}
 
 	byName := map[zones.Name]*api.SteeredName{}
 	for i, health := range list.Names {
-		shown.Names[i] = api.SteeredName{NameHealth: health, Level: api.EffectOK, Serving: []string{}}
-		byName[derive.Name(health.Name).Lower()] = &shown.Names[i]
+		name := derive.Name(health.Name).Lower()
+		shown.Names[i] = api.SteeredName{
+			NameHealth: health,
+			Level:      api.EffectOK,
+			Serving:    []string{},
+			Primaries:  util.NotNil(effects.WithRole(api.RolePrimary, name)),
+			Standbys:   util.NotNil(effects.WithRole(api.RoleStandby, name)),
+		}
+		byName[name] = &shown.Names[i]
 	}
 	for name, level := range effects.Levels() {
 		if level != api.EffectOK && byName[name.Lower()] != nil {

@@ -132,10 +132,16 @@ func NewSender(target Target, o Options) *Sender {
 // Poke makes the sender check the incidents. Call it when they have changed.
 func (s *Sender) Poke() { util.Signal(s.poke) }
 
+// TargetID returns the ID of the sender's target.
+func (s *Sender) TargetID() string { return s.target.ID }
+
+// Failure returns the error of the last attempt while a notification is not delivered, or "".
+func (s *Sender) Failure() string { return *cmp.Or(s.problem.Load(), new("")) }
+
 // Problem returns why the target cannot be notified, or "".
 func (s *Sender) Problem() string {
-	if reason := s.problem.Load(); reason != nil {
-		return "cannot notify " + s.target.Name + " of incidents: " + *reason
+	if reason := s.Failure(); reason != "" {
+		return "cannot notify " + s.target.Name + " of incidents: " + reason
 	}
 	return ""
 }
@@ -394,6 +400,15 @@ func (s *Sender) deliver(ctx context.Context, m Message, a *attempt) error {
 	}
 	s.noRoute = !connected
 	return err
+}
+
+// IsDelivery reports whether a key for Options.NoteSent proves that a target has accepted a message. Keys of levels and
+// of included incidents are also noted without one.
+func IsDelivery(key, target string) bool {
+	rest, isOfTarget := strings.CutPrefix(key, target+" ")
+	_, event, _ := strings.Cut(rest, " ")
+	isBeginning := strings.HasPrefix(event, "open ") && !strings.HasPrefix(event, "open unsure ")
+	return isOfTarget && (isBeginning || strings.HasPrefix(event, "ended"))
 }
 
 // note tells all nodes that a notification was sent.

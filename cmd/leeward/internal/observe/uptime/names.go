@@ -133,6 +133,13 @@ func (t target) service() steering.Service {
 	return t.reach.Services()[t.at]
 }
 
+func (t target) verdict(view *dnsserver.View) *steering.Verdict {
+	if t.both {
+		return view.Verdicts.Of(t.run())
+	}
+	return view.Verdicts.On(t.reach, t.run())
+}
+
 // judge returns the state of a target, its state without regard to drains, and the cause of a failure.
 //
 //	the target                                 is measured
@@ -142,11 +149,7 @@ func (t target) service() steering.Service {
 //	is at risk or lossy                        degraded
 //	is up                                      well
 func (t target) judge(view *dnsserver.View) (now, measured state, cause string) {
-	run := t.run()
-	v := view.Verdicts.On(t.reach, run)
-	if t.both {
-		v = view.Verdicts.Of(run)
-	}
+	run, v := t.run(), t.verdict(view)
 	flaw := t.reach.FlawOf(run, steering.Client{}, view.Verdicts)
 	host := view.Hosts.OfService(run.Service())
 

@@ -77,11 +77,17 @@ type record struct {
 	Series   map[key][]change
 	Failures map[key]failure
 	Times    map[slot]mean
-	Cut      clock // changes before this time were dropped for lack of room
+	Answers  map[slot]uint64 // the target of a slot is a dnsserver.GivenKey
+	Cut      clock           // changes before this time were dropped for lack of room
 }
 
 func newRecord() *record {
-	return &record{Series: map[key][]change{}, Failures: map[key]failure{}, Times: map[slot]mean{}}
+	return &record{
+		Series:   map[key][]change{},
+		Failures: map[key]failure{},
+		Times:    map[slot]mean{},
+		Answers:  map[slot]uint64{},
+	}
 }
 
 // merge takes a later part.
@@ -90,6 +96,7 @@ func (r *record) merge(part *record) {
 	maps.Copy(r.Series, part.Series)
 	maps.Copy(r.Failures, part.Failures)
 	maps.Copy(r.Times, part.Times)
+	maps.Copy(r.Answers, part.Answers)
 }
 
 func (r *record) now() clock {
@@ -229,9 +236,8 @@ func (r *record) prune(age clock, keep map[key]bool) (size int) {
 // shrink drops old changes. While the rest is too large, it halves the time that it keeps, except for some names. It
 // reports whether this was needed.
 func (r *record) shrink(size int, names map[key]bool, now int64) (cut bool) {
-	maps.DeleteFunc(r.Times, func(s slot, _ mean) bool {
-		return s.Start < now-int64(slotSpans[s.Length]) || s.Start > now+day
-	})
+	maps.DeleteFunc(r.Times, func(s slot, _ mean) bool { return s.expired(now) })
+	maps.DeleteFunc(r.Answers, func(s slot, _ uint64) bool { return s.expired(now) })
 	if r.prune(retention, nil) <= size {
 		return false
 	}

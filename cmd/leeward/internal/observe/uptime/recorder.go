@@ -1,8 +1,8 @@
 // Package uptime keeps the history of steered names and their targets. It stores changes of state, so calm names cost
-// one entry each. It reads the published view once a second, and so adds nothing to answers or to the making of views.
+// one entry each. It reads the published view once a second, and so adds nothing to the making of views.
 //
 //	names.go      the names and targets of a view, and their states
-//	recorder.go   finds the states that have changed, and samples the times of probes
+//	recorder.go   finds the states that have changed, samples the times of probes, and sums up the answers
 //	record.go     the changes, their sums, their limits, and their file
 //	report.go     shows them
 package uptime
@@ -107,6 +107,9 @@ func (r *Recorder) tick() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	view, now := r.View(), r.now()
+	if view != nil {
+		r.addAnswers(view.Given, now.Unix()) // a node that cannot judge still answers
+	}
 	if !r.Judging() || view == nil || isCutOff(view.Verdicts) || r.swept == nil && r.awaitsVotes(view.Verdicts, now) {
 		r.running = false
 		return
@@ -303,6 +306,10 @@ type slot struct {
 	Start, Length int64
 }
 
+func (s slot) expired(now int64) bool {
+	return s.Start < now-int64(slotSpans[s.Length]) || s.Start > now+day
+}
+
 // mean is a mean of probe times.
 type mean struct {
 	Sum   time.Duration
@@ -335,6 +342,19 @@ func (r *Recorder) sample(view *dnsserver.View, now int64) {
 				if r.all.Times[s] = m.plus(took); r.unsaved != nil {
 					r.unsaved.Times[s] = r.all.Times[s]
 				}
+			}
+		}
+	}
+}
+
+// addAnswers adds the answers since the last tick to this minute, this half hour and this day.
+func (r *Recorder) addAnswers(given *dnsserver.Given, now int64) {
+	for k, n := range given.Take() {
+		for length := range slotSpans {
+			s := slot{key(k), now - now%length, length}
+			r.all.Answers[s] += n
+			if r.unsaved != nil {
+				r.unsaved.Answers[s] = r.all.Answers[s]
 			}
 		}
 	}

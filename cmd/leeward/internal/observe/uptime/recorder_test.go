@@ -112,8 +112,8 @@ func TestShortOutage(t *testing.T) {
 
 	got, _ := json.Marshal(w.SteeredName(nameOf("geo")[0], seesAll).Targets[0])
 	want := `{"target":"uplink:ams/aams+zams","kind":"uplink","label":"ams/zams+aams",` +
-		`"addresses":["192.0.2.10","192.0.2.11"],"colo":"ams","check":"","state":"well","measured":"well","cause":"",` +
-		`"probe_ms":3,` +
+		`"addresses":["192.0.2.10","192.0.2.11"],"colo":"ams","check":"","role":"","serving":true,` +
+		`"state":"well","measured":"well","stale":"","cause":"","probe_ms":3,` +
 		`"last_failure":{"start":"2026-05-01T12:01:35Z","end":"2026-05-01T12:01:40Z","cause":"status 503"}}`
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)

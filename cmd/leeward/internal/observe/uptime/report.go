@@ -94,12 +94,19 @@ func (r *Recorder) SteeredName(n zones.Name, sees func(origin zones.Name) bool) 
 	zone, _ := effect.Find(view.Zones, n)
 	now, level := g.state(view, sees)
 	shown := &api.Name{Name: n.String(), Zone: zone.Origin().String(), Policy: policyText(g.targets[0].reach),
-		State: now.String(), Level: level, Health: view.HealthOf(g.sets)}
+		State: now.String(), Level: level, Health: view.HealthOf(g.sets),
+		PolicyWords: effect.PolicyWords(view, g.targets[0].reach)}
+
+	roles, serving := map[*steering.Reach][]string{}, map[*steering.Reach][]bool{}
+	for _, set := range g.sets {
+		roles[set.Reach()], serving[set.Reach()] = effect.Roles(set.Reach()), effect.InAnswers(view, set.Reach())
+	}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, t := range g.targets {
 		row := g.describe(view, t)
+		row.Role, row.Serving = roles[t.reach][t.at], serving[t.reach][t.at]
 		if row.Kind == "host" && view.Zones.EndsUnseen(zones.HostName(t.service().Host), sees) {
 			row.Addresses = []string{}
 		}
@@ -131,6 +138,10 @@ func (g *group) describe(view *dnsserver.View, t target) api.NameTarget {
 	s, uplink := t.service(), t.run().Uplink
 	row := api.NameTarget{Target: string(s.Place()), Kind: "address", Label: s.Label(), Check: s.Check,
 		Colo: view.Network.ColoName(uplink), State: now.String(), Measured: measured.String(), Cause: cause}
+
+	if v := t.verdict(view); v.Stale && now == noData {
+		row.Stale = v.State.String()
+	}
 
 	addrs := []netip.Addr{s.Addr}
 	switch {
@@ -179,6 +190,7 @@ func (r *Recorder) History(q Query) api.History {
 		for i := 0; q.Targets && i < len(g.targets); i++ {
 			t := g.targets[i]
 			past := api.TargetHistory{Target: g.describe(view, t).Target, History: b.series(t.key, t)}
+			past.Answers = b.answers(view, dnsserver.GivenKeyOf(g.sets[0].Owner, t.run(), view.Network))
 			shown.Targets = append(shown.Targets, past)
 		}
 		h.Names = append(h.Names, shown)
@@ -214,6 +226,17 @@ func (b buckets) series(k key, targets ...target) (s api.Series) {
 		s.Uptime = new(float64(up) / float64(up+failed))
 	}
 	return s
+}
+
+// answers returns the number of answers in each bucket, or nil if they are not counted.
+func (b buckets) answers(view *dnsserver.View, k dnsserver.GivenKey) (list []uint64) {
+	if !view.Given.Counts(k) {
+		return nil
+	}
+	for i, start := range b.times[:len(b.times)-1] {
+		list = append(list, b.Answers[slot{key(k), start, b.times[i+1] - start}])
+	}
+	return list
 }
 
 // exceeded says which states are left out because of a limit.

@@ -52,18 +52,21 @@ function roundUp(value) {
 export const maxLines = 8 // number of the classes line-N
 
 // lineChart draws lines, each {name, values}, in which null is a gap. format formats a value, and timeOf an index.
-export function lineChart({ caption, lines, format, from, timeOf }) {
+// The chart begins with the first value.
+export function lineChart({ caption, lines: all, format, timeOf }) {
+  const isGap = value => typeof value !== 'number'
+  const first = Math.max(0, all[0].values.findIndex((_, i) => all.some(line => !isGap(line.values[i]))))
+  const lines = all.map(line => ({ ...line, values: line.values.slice(first) }))
   const length = lines[0].values.length
   const top = roundUp(Math.max(1, ...lines.flatMap(line => line.values)))
   const point = (value, i) => `${i + 0.5} ${(100 - (100 * value) / top).toFixed(1)}`
 
   // A value between two gaps makes no line, so it gets a dot.
-  const isGap = value => typeof value !== 'number'
   const path = values => values.map((v, i) => (isGap(v) ? '' : (isGap(values[i - 1]) ? 'M' : 'L') + point(v, i)))
   const dots = values => values.map((v, i) =>
     (!isGap(v) && isGap(values[i - 1]) && isGap(values[i + 1]) ? `M${point(v, i)}h0` : ''))
   const tip = i => lines.filter(l => !isGap(l.values[i])).map(l => `\n${l.name}: ${format(l.values[i])}`)
-  const column = (_, i) => s('rect', { x: i, width: 1, height: 100 }, s('title', null, timeOf(i), tip(i)))
+  const column = (_, i) => s('rect', { x: i, width: 1, height: 100 }, s('title', null, timeOf(first + i), tip(i)))
 
   return h('div', { class: 'chart' },
     h('div', { class: 'scale', 'aria-hidden': 'true' }, [top, top / 2, 0].map(value => h('span', null, format(value)))),
@@ -73,7 +76,7 @@ export function lineChart({ caption, lines, format, from, timeOf }) {
         s('path', { class: 'line', d: path(values).join('') }),
         s('path', { class: 'dots', d: dots(values).join('') }))),
       lines[0].values.map(column)),
-    h('div', { class: 'axis' }, h('span', null, from),
+    h('div', { class: 'axis' }, h('span', null, timeOf(first)),
       h('span', { class: 'key' }, lines.length > 1 &&
         lines.map((line, i) => h('span', null, h('i', { class: `line-${i}` }), line.name))),
       h('span', null, 'now')))

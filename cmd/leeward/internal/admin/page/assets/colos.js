@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { checkTable } from './checks.js'
 import { cutsCard } from './cuts.js'
 import { drainButton, drainOrEnd } from './drain.js'
-import { count, label, percent, rate } from './format.js'
+import { count, label, percent, rate, shownVerdict } from './format.js'
 import { incidentsCard } from './incidents.js'
 import { coloLink, linked, upstreamLink } from './links.js'
 import { nodeTable } from './nodes.js'
@@ -18,7 +18,8 @@ import { world } from './world.js'
 const impaired = colo => colo.uplinks.filter(u => u.lossy || (u.verdict !== 'up' && u.verdict !== 'unknown'))
 
 // coloState returns the verdict on a colo, but at risk if it is up although some of its uplinks are not.
-export const coloState = colo => (colo.verdict === 'up' && impaired(colo).length ? 'at-risk' : colo.verdict)
+export const coloState = colo => (colo.verdict === 'up' && impaired(colo).length ? 'at-risk'
+  : shownVerdict({ ...colo, stale: colo.uplinks.some(u => u.stale) }))
 
 const uplinkName = u => u.upstreams.join('+')
 
@@ -45,8 +46,10 @@ export function colosPage() {
 
 const tile = colo => h('a', { class: 'figure', 'data-key': colo.name, href: href('colos', colo.name) },
   h('div', { class: 'title' }, h('h2', null, colo.name), verdict(coloState(colo))),
-  h('div', { class: 'key' }, colo.uplinks.map(u => h('span', null, h('i', { class: tones[u.verdict] ?? 'quiet' }),
-    uplinkName(u), u.verdict !== 'up' && ` ${label(u.verdict)}`))))
+  h('div', { class: 'key' }, colo.uplinks.map(u => uplinkKey(u, shownVerdict(u)))))
+
+const uplinkKey = (u, state) =>
+  h('span', null, h('i', { class: tones[state] ?? 'quiet' }), uplinkName(u), state !== 'up' && ` ${label(state)}`)
 
 const colosOf = upstream => world.status.colos.filter(c => c.uplinks.some(u => u.upstreams.includes(upstream.name)))
 

@@ -62,7 +62,12 @@ export const withoutDot = name => name.replace(/(.)\.$/, '$1')
 // symbols tell verdicts apart without colour.
 export const symbols = { up: '●', 'at-risk': '▲', lossy: '▲', down: '✕', drained: '◆', unknown: '○' }
 
-export const label = verdict => ({ 'at-risk': 'at risk', 'failing': 'down or at risk' })[verdict] ?? verdict
+const labels = { 'at-risk': 'at risk', 'failing': 'down or at risk', 'stale': 'up (stale)' }
+
+export const label = verdict => labels[verdict] ?? verdict
+
+// shownVerdict makes a state of its own of an up that no fresh vote supports, so that it is never green.
+export const shownVerdict = ({ verdict, stale }) => (stale && verdict === 'up' ? 'stale' : verdict)
 
 // destination returns where clients are sent, in plain words. The API keeps the released ones.
 export const destination = words => words.replace('(failing open)', '(down)')

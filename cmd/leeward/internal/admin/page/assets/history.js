@@ -19,7 +19,7 @@ export function historyCard({ origin, hasFile, isEditable }) {
 
   const changeTable = ({ changes, total }) => [
     table({
-      caption: 'History',
+      caption: 'Changes',
       items: changes,
       key: c => c.id,
       none: 'No changes yet.',
@@ -33,7 +33,7 @@ export function historyCard({ origin, hasFile, isEditable }) {
     pager(total),
   ]
   const note = reply?.ok && `${count(reply.data.total, 'change')}, the newest first`
-  return card({ title: 'History', note }, h('div', { class: 'history' }, loaded(reply, changeTable)))
+  return card({ title: 'Changes', note }, h('div', { class: 'history' }, loaded(reply, changeTable)))
 }
 
 const who = c => [h('bdi', null, c.by), below(ways[c.via]), c.source && below(`source ${c.source}`)]

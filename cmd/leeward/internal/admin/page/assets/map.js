@@ -22,7 +22,7 @@ export function mapCard(rrset) {
   const toggle = (name, words) => checkbox(name, words, { checked: shown[name], onchange: show(name, 'checked') })
 
   // The node also compares with the last change, which may be the end of an outage. That is no reason for alarm.
-  const inTrouble = world.status.colos.some(c => coloState(c) !== 'up') ||
+  const inTrouble = world.status.colos.some(c => !['up', 'stale'].includes(coloState(c))) ||
     world.incidents.some(i => i.state === 'open' && i.cause.kind !== 'clients')
   const compare = Boolean(before) && inTrouble
 
@@ -176,7 +176,7 @@ function legend(compare) {
     item(words, 24, s('g', { class: kind, 'stroke-width': 2.5 }, s('path', { d: 'M1 8L23 8' })))
 
   return h('ul', { class: 'legend', 'aria-label': 'Legend of the map' },
-    colo('up'), colo('at-risk', 'at risk'), colo('down'), colo('drained'), colo('unknown'),
+    colo('up'), colo('at-risk', 'at risk'), colo('down'), colo('drained'), colo('unknown', 'unknown or stale'),
     line('flow flow-now', 'clients'),
     compare && [line('flow flow-moved', 'moved clients'), line('flow flow-before', 'before they moved')],
     cutsOnMap().length > 0 && [item('clients that are cut off', 14, ring(7, 8, 4.5)),

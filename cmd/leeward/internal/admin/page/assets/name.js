@@ -1,18 +1,20 @@
-// The page of a steered name: its targets and their past, and the answer that a client would get.
+// The page of a steered name: its targets, where its clients go, their past, and the answer that a client would get.
 
 import { h } from './dom.js'
 import { bar, barKey, bucketTime, lineChart, maxLines, milliseconds, uptime } from './charts.js'
 import { drainOrEnd } from './drain.js'
 import { levels } from './effect.js'
 import { explainCard } from './explain.js'
-import { duration, withoutDot } from './format.js'
+import { duration, number, shownVerdict, withoutDot } from './format.js'
 import { incidentsCard } from './incidents.js'
 import { checkLink, coloLink, linked } from './links.js'
 import { mapCard } from './map.js'
 import { nameBadge } from './names.js'
 import { link, queryOf, setQuery } from './route.js'
 import { time } from './times.js'
-import { below, card, columns, figures, joined, loaded, notice, quiet, select, table, tabs, verdict } from './ui.js'
+import {
+  badge, below, card, columns, figures, joined, loaded, notice, quiet, select, table, tabs, verdict,
+} from './ui.js'
 import { load, may, world } from './world.js'
 
 export function namePage({ item, query }) {
@@ -23,8 +25,9 @@ export function namePage({ item, query }) {
   const health = { ...name.health, level: name.level }
   const days = { words: '30 days', history: historyOf(name, '30d') }
   const hours = { words: '24 hours', history: historyOf(name, '24h') }
-  const period = query.span === '1h' ? { words: '60 minutes', history: historyOf(name, '1h') }
-    : query.span === '30d' ? days : hours
+  const isYoung = hours.history?.series.buckets.slice(0, -2).every(isEmpty)
+  const span = query.span ?? (isYoung ? '1h' : '24h')
+  const period = span === '1h' ? { words: '60 minutes', history: historyOf(name, '1h') } : span === '30d' ? days : hours
   const type = query.type ?? (name.health.types[0] === 'AAAA' ? 'AAAA' : 'A')
   const onMap = may('operate') && name.targets.some(t => t.colo) && !name.health.by_host
   const wasHit = i => i.names?.some(rrset => rrset.startsWith(`${name.name} `))
@@ -32,13 +35,15 @@ export function namePage({ item, query }) {
   return {
     title: withoutDot(name.name),
     badges: nameBadge(health),
-    about: ['Zone ', link('zones', name.zone), ' · ',
-      name.policy ? ['policy ', h('code', null, name.policy)] : 'the nearest colo in service answers'],
+    about: ['Zone ', link('zones', name.zone)],
+    actions: tabs('span', [['1h', '1 hour'], ['24h', '24 hours'], ['30d', '30 days']], span),
     body: [
       consequence(health),
+      card({ title: 'Targets', note: `with the answers of ${thisNode()} in the last ${period.words}` },
+        h('div', null, name.policy_words, below(name.policy)), targetTable(name, period)),
+      answersCard(name, period),
       keyFigures(name, hours, days),
       uptimeCard(period),
-      card('Targets', targetTable(name, period)),
       probeCard(name, period, query.probe),
       columns(explainCard(name.name, type, query.client), onMap && mapCard({ name: name.name, type })),
       may('operate') && incidentsCard(world.incidents.filter(wasHit)),
@@ -51,8 +56,14 @@ function historyOf(name, span) {
   const { data } = load(`v1/history${queryOf({ name: name.name, span, targets: 'true' })}`) ?? {}
   if (!data?.names?.length) return null
   const [{ history: series, targets }] = data.names
-  return { ...data, series, targets: new Map(targets.map(t => [t.target, t.history])) }
+  return { ...data, series, targets: new Map(targets.map(t => [t.target, { ...t.history, answers: t.answers }])) }
 }
+
+const thisNode = () => world.status.node || 'this node'
+
+const isEmpty = bucket => !(bucket.well + bucket.degraded + bucket.down + bucket.drained)
+
+const total = counts => counts.reduce((sum, n) => sum + n, 0)
 
 // What clients get from a name without enough healthy targets.
 const consequences = {
@@ -76,8 +87,8 @@ function keyFigures({ targets }, ...periods) {
   const uptimeFigure = ({ words, history }) => {
     const name = `Uptime, ${words}`
     if (!history) return { name, value: '–' }
-    const total = seconds => duration(1000 * history.series.buckets.reduce((sum, b) => sum + seconds(b), 0))
-    const note = `${total(b => b.down)} down in ${total(b => b.well + b.degraded + b.down)}`
+    const spent = seconds => duration(1000 * total(history.series.buckets.map(seconds)))
+    const note = `${spent(b => b.down)} down in ${spent(b => b.well + b.degraded + b.down)}`
     return { name, value: uptime(history.series), note }
   }
   return figures([
@@ -88,8 +99,7 @@ function keyFigures({ targets }, ...periods) {
 }
 
 const uptimeCard = ({ words, history }) => history &&
-  card({ title: 'Uptime', actions: tabs('span', [['1h', '1 hour'], ['', '24 hours'], ['30d', '30 days']]) },
-    h('div', { class: 'tall' }, bar(history, history.series), barKey(`${words} ago`)),
+  card('Uptime', h('div', { class: 'tall' }, bar(history, history.series), barKey(`${words} ago`)),
     history.limits?.map(sentence => notice('warn', sentence)))
 
 const verdicts = { well: 'up', degraded: 'at-risk', 'no-data': 'unknown' }
@@ -102,7 +112,13 @@ const isWell = target => Number(target.state === 'well')
 
 function targetTable({ targets }, { words, history }) {
   const series = t => history?.targets.get(t.target)
-  const state = t => [verdict(verdictOf(t.state)), t.state === 'drained' && below(`measured ${verdictOf(t.measured)}`)]
+  const state = t => [
+    verdict(t.stale ? shownVerdict({ verdict: t.stale, stale: true }) : verdictOf(t.state)),
+    t.serving && [' ', badge('info', 'serving')],
+    t.stale && t.stale !== 'up' && below('stale'),
+    t.state === 'drained' && below(`measured ${verdictOf(t.measured)}`),
+  ]
+  const answers = t => series(t) && (series(t).answers ? number(total(series(t).answers)) : quiet('not counted'))
   return table({
     caption: 'Targets',
     items: targets.length > maxInOrder ? [...targets].sort((a, b) => isWell(a) - isWell(b)) : targets,
@@ -110,6 +126,7 @@ function targetTable({ targets }, { words, history }) {
     columns: [
       { head: 'Target', cell: targetName },
       { head: 'State', class: 'plain nowrap', cell: state },
+      { head: 'Answers', class: 'number', cell: answers },
       { head: 'Last failure', class: 'wide plain', cell: failure },
       { head: `Last ${words}`, class: 'history plain', cell: t => series(t) && bar(history, series(t)) },
       { head: 'Uptime', class: 'number', cell: t => series(t) && uptime(series(t)) },
@@ -119,13 +136,13 @@ function targetTable({ targets }, { words, history }) {
   })
 }
 
-function targetName({ kind, label, addresses, colo, check }) {
+function targetName({ kind, label, addresses, colo, role }) {
   const others = addresses?.filter(address => address !== label) ?? []
   return [
     kind === 'uplink' ? coloLink(label) : checkLink(label),
+    role && [' ', badge('quiet', role)],
     kind !== 'uplink' && colo && below('in ', coloLink(colo)),
     others.length > 0 && below(joined(others, 2)),
-    check && below(check),
   ]
 }
 
@@ -136,6 +153,23 @@ function failure({ cause, last_failure: last }) {
 
   const lasted = duration(Date.parse(last.end) - Date.parse(last.start))
   return [now && h('div', null, now), linked(last.cause), below(time(last.start), `, for ${lasted}`)]
+}
+
+// answersCard shows the targets with the most answers. Before the node has recorded, there is a gap.
+function answersCard({ targets }, { words, history }) {
+  const all = targets.map(t => ({ name: `${t.label} ${t.role}`, values: history?.targets.get(t.target)?.answers }))
+  const counted = all.filter(t => t.values)
+  const most = counted.toSorted((a, b) => total(b.values) - total(a.values)).slice(0, maxLines)
+  const withGaps = (n, i) => (n === 0 && isEmpty(history.series.buckets[i]) ? null : n)
+  const step = { 60: 'minute', 1800: 'half hour' }[history?.step_seconds] ?? 'day'
+  const note = `per ${step}, from ${thisNode()} only. Resolvers reuse them for many visits.`
+
+  return most.length > 0 && card({ title: 'Answers', note }, lineChart({
+    caption: `Answers in the last ${words}`,
+    lines: counted.filter(t => most.includes(t)).map(t => ({ ...t, values: t.values.map(withGaps) })),
+    format: number,
+    timeOf: i => bucketTime(history, i),
+  }))
 }
 
 // probeCard shows the chosen target, or as many of the slowest as a chart can tell apart.
@@ -150,12 +184,11 @@ function probeCard({ targets }, { words, history }, chosen) {
   const onchange = ({ target }) => setQuery({ probe: target.value })
   const menu = select('probe', [all, ...measured.map(t => t.name)], { value: chosen, 'aria-label': 'Target', onchange })
 
-  return card({ title: 'Probe time', note: `from ${world.status.node || 'this node'}`, actions: menu },
+  return card({ title: 'Probe time', note: `from ${thisNode()}`, actions: menu },
     lineChart({
       caption: `Probe time in the last ${words}`,
       lines: shown.map(t => ({ name: t.name, values: t.buckets.map(bucket => bucket.probe_ms) })),
       format: milliseconds,
-      from: `${words} ago`,
       timeOf: i => bucketTime(history, i),
     }))
 }

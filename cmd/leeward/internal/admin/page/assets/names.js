@@ -53,7 +53,10 @@ function targets(steered) {
   const whole = overrides.filter(o => (o.degrees?.moved ?? 100) === 100)
   const isDrained = name => whole.some(o => o.target === `address:${name}` || o.target === `host:${name}`) ||
     [...colos, ...services].some(x => (x.name ?? x.address) === name && x.verdict === 'drained')
-  const group = (tone, sign, list) => list.length > 0 && h('span', { class: tone }, sign, joined(list.map(coloLink), 6))
+  const { primaries, standbys } = steered
+  const titled = name =>
+    [coloLink(name), primaries.includes(name) ? '\u00a0(primary)' : standbys.includes(name) && '\u00a0(standby)']
+  const group = (tone, sign, list) => list.length > 0 && h('span', { class: tone }, sign, joined(list.map(titled), 6))
   return h('div', { class: 'targets' },
     group(steered.level === 'down' ? 'bad' : 'warn', '✕ ', out.filter(name => !isDrained(name))),
     group('drained', '◆ ', out.filter(isDrained)),

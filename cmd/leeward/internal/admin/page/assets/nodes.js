@@ -63,15 +63,12 @@ function compareVerdicts(m, own, status) {
   return badge('warn', `▲ different${m.differs && m.differs !== '0.0s' ? ` for ${m.differs}` : ''}`)
 }
 
-const remembered = 90 // number of rates that the node keeps
-
 function queriesCard({ node, queries, steered, dropped, rcodes, history, every_seconds: every }) {
-  const values = [...Array(Math.max(0, remembered - history.length)).fill(null), ...history]
-  const age = i => `${duration(1000 * every * (values.length - i))} ago`
-  const lines = [{ name: 'queries', values }]
+  const age = i => `${duration(1000 * every * (history.length - i))} ago`
+  const lines = [{ name: 'queries', values: history }]
   const responses = Object.entries(rcodes).sort((a, b) => b[1] - a[1])
   return card({ title: 'Queries per second', note: `on ${node}` },
     figures([['All', queries], ['Peak', Math.max(0, ...history)], ['Steered', steered], ['Dropped', dropped],
       ...responses].map(([name, value]) => ({ name, value: rate(value) }))),
-    lineChart({ caption: 'Queries per second', lines, format: rate, from: age(0), timeOf: age }))
+    lineChart({ caption: 'Queries per second', lines, format: rate, timeOf: age }))
 }

@@ -12,7 +12,7 @@ import { linked } from './links.js'
 import { mapCard } from './map.js'
 import { nameTable } from './names.js'
 import { href } from './route.js'
-import { otherFindings } from './summary.js'
+import { firstSteps, otherFindings } from './summary.js'
 import { timed } from './times.js'
 import { badge, below, card, figures } from './ui.js'
 import { may, world } from './world.js'
@@ -27,14 +27,15 @@ export function overviewPage() {
   const { names, colos, overrides } = world.status
   const findings = otherFindings()
   const hurts = findings.some(f => f.level !== 'note')
-  if (!world.scene.zones) return { title: 'Overview', body: [welcome(), hurts && findingsCard('Problems', findings)] }
+  const problems = [adviceCard(firstSteps()), hurts && findingsCard('Problems', findings)]
+  if (!world.scene.zones) return { title: 'Overview', body: [welcome(), problems] }
 
   const all = names.total > maxNames && h('a', { href: href('names') }, `All ${number(names.total)} names`)
   return {
     title: 'Overview',
     actions: (colos.length > 0 || names.total > 0) && drainButton(),
     body: [
-      hurts && findingsCard('Problems', findings),
+      problems,
       cutsCard({ most: maxCuts }),
       keyFigures(),
       card({ title: 'Steered names', note: all && 'the worst first', actions: all },
@@ -48,6 +49,16 @@ export function overviewPage() {
   }
 }
 
+// advice replaces the command that shows the votes by a link.
+function advice(text) {
+  const [words, rest] = capital(text).split('leeward status --votes')
+  const votes = href(world.status.colos.length ? 'colos' : 'checks')
+  return [linked(words), rest !== undefined && h('a', { href: votes }, 'see the votes'), rest]
+}
+
+const adviceCard = steps => steps.length > 0 &&
+  card('What to do', h('ul', null, steps.map(step => h('li', null, advice(step)))))
+
 function zonesCard() {
   const { zones: total, status: { zones } } = world.scene
   const all = total > maxZones && h('a', { href: href('zones') }, `All ${number(total)} zones`)
@@ -59,7 +70,7 @@ function findingsCard(title, findings) {
   const isNotReady = f => Boolean(f.risk) && f.level === 'warning'
   const look = f => isNotReady(f) ? ['warn', '▲ not ready'] : looks[f.level] ?? ['quiet', 'note']
   const item = f => h('li', null, badge(...look(f)),
-    h('div', null, timed(f.text), f.do && below(linked(capital(f.do))),
+    h('div', null, timed(f.text), f.do && below(advice(f.do)),
       isNotReady(f) && below(`If this is intended, add ${f.risk} to incidents.accept.`)))
   const list = part => h('ul', { class: 'problems' }, part.map(item))
   const others = findings.slice(maxFindings)
@@ -86,7 +97,7 @@ function keyFigures() {
     figure('Zones', world.scene.zones, 'no errors', [world.scene.bad_zones, 'with errors', 'warn']),
     operator && colos.length > 0 && figure('Colos', colos.length, 'all up', [inState('down'), 'down', trouble],
       [inState('at-risk'), 'at risk', 'warn'], [inState('drained'), 'drained', 'drained'],
-      [inState('unknown'), 'unknown']),
+      [inState('unknown'), 'unknown'], [inState('stale'), 'stale']),
     operator && !colos.length && checks.total > 0 && figure('Checks', checks.total, 'all up',
       [checks.down, 'down', trouble], [checks.at_risk, 'at risk', 'warn'], [checks.drained, 'drained', 'drained'],
       [checks.unknown, 'unknown']),

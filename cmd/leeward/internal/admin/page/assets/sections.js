@@ -7,6 +7,7 @@
 //   alarms       the number of things in it that need attention
 //   tone         of that number, if it is not trouble
 
+import { alertsPage } from './alerts.js'
 import { checksPage } from './checks.js'
 import { coloPage, colosPage, upstreamPage } from './colos.js'
 import { drainsPage } from './drains.js'
@@ -55,6 +56,10 @@ export const sections = [
     path: 'incidents', name: 'Incidents', list: incidentsPage, item: incidentPage, needs: 'operate',
     icon: 'M10 3l8 13.5H2zM10 8v4M10 14.2v.1',
     alarms: () => world.incidents.filter(i => i.state === 'open' && i.cause.kind !== 'operator').length,
+  },
+  {
+    path: 'alerts', name: 'Alerts', list: alertsPage, needs: 'operate',
+    icon: 'M3.5 14.5L5 12V8a5 5 0 0 1 10 0v4l1.5 2.5zM8.5 17.5h3',
   },
   {
     path: 'drains', name: 'Drains', list: drainsPage, needs: 'operate', tone: 'drained',

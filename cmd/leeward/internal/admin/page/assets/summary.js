@@ -1,9 +1,9 @@
-// The banner: what clients feel, its cause, and what to do. It shows times of day, not ages, because screen readers
+// The banner: what clients feel, and its cause. It shows times of day, not ages, because screen readers
 // read every change aloud.
 
 import { h, patch, $ } from './dom.js'
 import { levels, rank } from './effect.js'
-import { capital, count } from './format.js'
+import { count } from './format.js'
 import { movedClients } from './incidents.js'
 import { linked } from './links.js'
 import { href } from './route.js'
@@ -21,18 +21,15 @@ export function drawBanner(full, title) {
     return summary ? `${summary.look.sign} ` : ''
   }
 
-  const { look, line, causes, advice } = summary
+  const { look, line, causes } = summary
   const isCalm = look === levels.ok
   $('top').className = `top ${look.tone}${full ? ' full' : ''}`
   patch($('top'),
     h('p', { class: 'line' }, `${look.sign} `, line,
       !full && !isCalm && [' ', h('a', { class: 'more', href: '#/' }, 'Details')]),
-    full && causes.map(cause => cause && h('p', { class: 'cause' }, cause)),
-    full && advice.length > 0 && h('div', { class: 'advice' }, h('b', null, 'What to do'), adviceList(advice)))
+    full && causes.map(cause => cause && h('p', { class: 'cause' }, cause)))
   return isCalm ? '' : `${look.sign} `
 }
-
-const adviceList = advice => h('ul', null, advice.map(line => h('li', null, linked(capital(line)))))
 
 // isLost reports whether the connection has been lost for longer than a reconnect takes.
 const isLost = () => !world.live && Date.now() - world.received > 3000
@@ -42,18 +39,17 @@ const summarizeLoss = () => ({
   text: null,
   line: ['No data from this node since ', time(world.received), '. This page shows the state at that time.'],
   causes: [['Last known state: ', timed(world.status.effect.text)]],
-  advice: [],
 })
 
 // findings returns the findings of some levels. A node that has no zones yet is new, and not unhealthy.
 const findings = (...wanted) => world.status.findings.filter(f =>
   wanted.includes(f.level) && (world.scene.zones > 0 || !f.text.endsWith('no zone can be served')))
 
-// firstSteps returns the advice of the banner.
-const firstSteps = () =>
+// firstSteps returns the most urgent advice.
+export const firstSteps = () =>
   [...new Set([...findings('cause'), ...findings('users')].map(f => f.do).filter(Boolean))].slice(0, 5)
 
-// otherFindings returns the findings and the advice that the banner leaves out.
+// otherFindings returns the findings that the banner leaves out, without the advice of firstSteps.
 export function otherFindings() {
   const causes = findings('cause')
   const said = firstSteps()
@@ -73,7 +69,6 @@ function summarize() {
     text: effect.text,
     line: timed(effect.text),
     causes: incidents.length > 0 ? incidentLines() : [findingLine(problems.length)],
-    advice: firstSteps(),
   }
 }
 
@@ -92,14 +87,19 @@ function incidentLines() {
     more > 0 && h('a', { href: href('incidents', '', { state: 'open' }) }, count(more, 'more incident'))]
 }
 
-// incidentLine does not call a drain an incident, nor repeat the reason that the line of maintenance has.
+// incidentLine does not call a drain an incident, nor repeat the cause or the reason that the first line has.
 function incidentLine(i) {
   const isPlanned = i.cause.kind === 'operator' && i.effect?.level === 'maintenance'
   const moved = movedClients(i)
+  const isSaid = world.status.effect.text.split(/[ (),]/).includes(i.cause.name)
+  const votes = { upstream: href('upstreams', i.cause.name), colo: href('colos'), uplink: href('colos'),
+    address: href('checks'), host: href('checks'), service: href('checks') }[i.cause.kind]
   return [
-    isPlanned ? 'Planned maintenance' : [h('b', null, 'Cause: '), linked(i.title)], '. Since ', time(i.start), '. ',
+    isPlanned ? 'Planned maintenance. ' : !isSaid && [h('b', null, 'Cause: '), linked(i.title), '. '],
+    'Since ', time(i.start), '. ',
     moved && `Moved: ${moved}. `,
     h('a', { class: 'more', href: href('incidents', i.id) }, isPlanned ? 'Open the drain' : 'Open the incident'),
+    votes && [' · ', h('a', { class: 'more', href: votes }, 'Votes')],
   ]
 }
 

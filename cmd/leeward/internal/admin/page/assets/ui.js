@@ -108,8 +108,7 @@ export function search(words) {
 }
 
 // tabs returns links that set a parameter of the address. choices are [value, text]; the value '' is the default.
-export function tabs(parameter, choices) {
-  const chosen = route().query[parameter] ?? ''
+export function tabs(parameter, choices, chosen = route().query[parameter] ?? '') {
   return h('div', { class: 'tabs' }, choices.map(([value, text]) =>
     h('a', { href: hrefWith({ [parameter]: value, offset: '' }), 'aria-current': value === chosen && 'true' }, text)))
 }

@@ -1,7 +1,7 @@
 // The columns that tables of uplinks and of checked addresses share: a verdict, and the votes behind it.
 
 import { h } from './dom.js'
-import { label, percent, symbols } from './format.js'
+import { label, percent, shownVerdict, symbols } from './format.js'
 import { linked, nodeLink } from './links.js'
 import { route, setQuery } from './route.js'
 import { when } from './times.js'
@@ -12,7 +12,7 @@ export const sinceColumn = { head: 'Since', class: 'nowrap', cell: ({ since }) =
 
 // verdictOf shows a verdict. The API calls an upstream failing if it is down or at risk.
 export const verdictOf = u =>
-  [verdict(u.verdict !== 'failing' ? u.verdict : u.evidence?.lossy ? 'at-risk' : 'down'), remarks(u)]
+  [verdict(u.verdict !== 'failing' ? shownVerdict(u) : u.evidence?.lossy ? 'at-risk' : 'down'), remarks(u)]
 
 export const verdictColumns = [
   { head: 'Verdict', class: 'plain', cell: verdictOf },
@@ -22,7 +22,7 @@ export const verdictColumns = [
 
 function remarks(u) {
   const list = [
-    u.stale && 'stale',
+    u.stale && u.verdict !== 'up' && 'stale',
     u.measured && u.measured !== u.verdict && `measured ${label(u.measured)}`,
     u.slow && (u.probe_time ? `slow: pages take ${u.probe_time}` : 'slow'),
     u.lossy && !u.slow && `lossy: ${percent(u.failing)} fail`,
@@ -73,6 +73,6 @@ const order = ['down', 'at-risk', 'drained', 'unknown', 'up']
 export function filtered(rows) {
   const { match = '', bad } = route().query
   const matches = u => `${u.name} ${u.reason} ${u.verdict}`.toLowerCase().includes(match.trim().toLowerCase())
-  return rows.filter(u => matches(u) && !(bad && u.verdict === 'up'))
+  return rows.filter(u => matches(u) && !(bad && shownVerdict(u) === 'up'))
     .sort((a, b) => order.indexOf(a.verdict) - order.indexOf(b.verdict))
 }

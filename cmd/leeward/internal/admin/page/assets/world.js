@@ -17,10 +17,12 @@ export const world = {
   changed: 0, // time of the last event that can change what requests return
 }
 
-const rolesThatMay = { operate: ['read', 'drain', 'admin'], drain: ['drain', 'admin'], edit: ['edit', 'admin'] }
+const rolesThatMay = {
+  administer: ['admin'], operate: ['read', 'drain', 'admin'], drain: ['drain', 'admin'], edit: ['edit', 'admin'],
+}
 
-// may reports whether the caller may see the whole network ('operate'), start drains ('drain'), or change zones
-// ('edit'). A customer, with the role edit, may only do the last.
+// may reports whether the caller may do anything ('administer'), see the whole network ('operate'), start drains
+// ('drain'), or change zones ('edit'). A customer, with the role edit, may only do the last.
 export const may = action => rolesThatMay[action].includes(world.caller?.role)
 
 // The lists of a status. That of a customer lacks most of them.

@@ -2,7 +2,8 @@
 
 import { h, s } from './dom.js'
 import { call } from './api.js'
-import { partPath, zonePath } from './change.js'
+import { partPath, send, zonePath } from './change.js'
+import { openDialog } from './dialog.js'
 import { dnssecCard } from './dnssec.js'
 import { count, number, withoutDot } from './format.js'
 import { historyCard } from './history.js'
@@ -17,7 +18,7 @@ import { badge, below, button, card, empty, loaded, notice, pager, paging, quiet
 import { load, may, redraw, world } from './world.js'
 import { asciiPaging, deleting, openDeleteZone } from './zones.js'
 
-const views = [['', 'Records'], ['history', 'History'], ['dnssec', 'DNSSEC'], ['versions', 'Versions']]
+const views = [['', 'Records'], ['history', 'Changes'], ['dnssec', 'DNSSEC'], ['versions', 'Serials']]
 
 export function zonePage({ item, query }) {
   const origin = dotted(ascii(item))
@@ -77,6 +78,7 @@ function recordsCard(zone, { rrsets, total }) {
   const actions = [
     search('Search records'),
     zone.isEditable && [
+      zone.hasFile && may('administer') && button('Unlock records…', () => openUnlock(zone)),
       button('Steer a name', () => openPolicy(zone.origin)),
       button('Add record', () => openRecord(zone.origin), { class: 'main' }),
     ],
@@ -84,8 +86,6 @@ function recordsCard(zone, { rrsets, total }) {
   const isNew = zone.isEditable && !paging().match && total <= 2
   return card({ title: 'Records', note: count(total, 'record set'), actions },
     h('div', { class: 'records' }, recordTable(zone, rrsets)),
-    zone.isEditable && may('operate') && rrsets.some(r => r.in_file) && h('p', { class: 'note' },
-      'Records with a lock are in a zone file. To edit them here, run ', h('code', null, convertCommand(zone.origin)), '.'),
     isNew && empty('The zone has no addresses yet. Use ', h('b', null, 'Add record'), ' for a single server, or ',
       h('b', null, 'Steer a name'), ' for several with failover.'),
     pager(total))
@@ -169,14 +169,28 @@ function content(record) {
   ]
 }
 
-const convertCommand = origin => `leeward zone convert ${withoutDot(origin)} --to api`
+const openUnlock = ({ origin, file }) => openDialog({
+  title: `Unlock the records of ${withoutDot(origin)}`,
+  submit: 'Unlock',
+  body: () => [
+    h('p', null, 'The zone moves out of its file, on all nodes, so that you can edit it here. Answers do not change.'),
+    notice('warn', `${file || 'The zone file'} is then no longer served: edits of it have no effect. `,
+      'Remove it when all nodes run.'),
+    h('p', null, 'To get a file again, without the old comments, run ',
+      h('code', null, `leeward zone convert ${withoutDot(origin)} --to file`)),
+  ],
+  async onSubmit() {
+    const { data, error } = await send('POST', partPath(origin, 'convert'), { to: 'api' })
+    if (data?.warnings?.length) alert(data.warnings.join('\n\n'))
+    return error
+  },
+})
 
 function actionsOf({ origin, file, isEditable }, record) {
   if (record.source) return quiet(`set by ${record.source}`)
   if (record.in_file && !record.isDisabled) {
     const place = file || 'the file or server that it comes from'
-    const unlock = isEditable && may('operate') ? `, or unlock it with: ${convertCommand(origin)}` : '.'
-    return h('span', { class: 'locked', title: `Change this record in ${place}${unlock}` },
+    return h('span', { class: 'locked', title: `Change this record in ${place}.` },
       s('svg', { viewBox: '0 0 20 20', role: 'img', 'aria-label': 'locked' },
         s('path', { d: 'M4.5 9h11v8h-11zM7 9V6a3 3 0 0 1 6 0v3' })),
       file.split('/').at(-1) || 'file or primary')
@@ -195,7 +209,7 @@ function versionsCard({ origin }) {
   const state = v => (v.in_service ? badge('good', '● in service')
     : v.waiting && [badge('warn', '▲ waiting'), below(v.waiting)])
   const versionTable = versions => table({
-    caption: 'Versions',
+    caption: 'Serials',
     items: [...versions].reverse(),
     key: v => `${v.serial} ${v.at}`,
     none: 'This node has no versions of the zone.',
@@ -207,5 +221,6 @@ function versionsCard({ origin }) {
       { head: 'Removed', class: 'number', cell: v => number(v.removed) },
     ],
   })
-  return card({ title: 'Versions', note: 'the newest first' }, loaded(load(partPath(origin, 'versions')), versionTable))
+  return card({ title: 'Serials', note: 'that this node has served' },
+    loaded(load(partPath(origin, 'versions')), versionTable))
 }

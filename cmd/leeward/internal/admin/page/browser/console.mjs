@@ -37,6 +37,7 @@ async function addresses({ page }) {
   await soon(page, () => document.querySelectorAll('tbody tr').length === 1 && location.hash === '#/names?match=WWW')
   await page.getByRole('link', { name: 'www.example.com' }).click()
   await has(page, '.figures', '9 of 9')
+  await has(page, 'td[data-key=Answers]', /^[1-9]/) // of the simulated resolvers
   await page.goBack()
   await has(page, 'h1', 'Names')
   assert.equal(await page.getByRole('searchbox').inputValue(), 'WWW')
@@ -62,6 +63,7 @@ async function failure({ page }) {
 
   await go(page, '#/', 'Overview')
   await has(page, '#top', /Cause:.*northway.*ams, iad, lhr.*Since/) // the nodes find one colo after the other
+  await has(page, '#top a[href="#/upstreams/northway"]', 'Votes')
   await has(page, '#flows', 'of IPv4 addresses are sent to other colos than before the incident')
   await soon(page, () => ['.colo-at-risk[data-key=ams]', '.colo-down[data-key=lhr]', '.upstream-failing text',
     '.flow-moved', '.flow-before'].every(selector => document.querySelector(`#map ${selector}`)))

@@ -23,9 +23,18 @@ async function reaches(level, tone, health) {
   await has(page, `td .badge.${tone}`, health)
   await has(page, 'td .bar')
   if (level === 'down') for (const address of [primary, standby]) await has(page, '#top .cause', address)
-  await lacks(page, '.problems :text("Check the server")') // the banner says it
+  await lacks(page, '.problems :text("Check the server")') // "What to do" says it
   await isPlain(level)
   await picture(level)
+  if (level === 'at-risk') await isBrief()
+}
+
+// isBrief checks that the banner for one failure names the server once, links to the votes, and leaves room on a phone.
+async function isBrief() {
+  await top.getByRole('link', { name: 'Votes' }).waitFor()
+  await has(page, '[aria-label="What to do"]', 'Check the server')
+  assert.doesNotMatch(await top.innerText(), /Cause|leeward/)
+  assert.ok((await top.boundingBox()).height < 844 / 5, 'the banner is too high')
 }
 
 async function isPlain(level) {
@@ -100,7 +109,6 @@ export async function failures() {
   const colour = element => element.first().evaluate(e => getComputedStyle(e).color)
   assert.equal(await colour(page.locator('.badge', { hasText: '✕ down' })), await colour(top.locator('.line')))
   await picture('hour')
-  statuses[primary] = 200
 }
 
 // The page shows all that the node lists. Names of customers stay text.

@@ -1,5 +1,5 @@
-// What zones.mjs runs against: a node and two web servers. They have a network namespace to themselves, so their ports
-// are free.
+// What zones.mjs runs against: a node, two web servers and a receiver of alerts. They have a network namespace to
+// themselves, so their ports are free.
 
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
@@ -8,12 +8,14 @@ import { Resolver } from 'node:dns/promises'
 import { once } from 'node:events'
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { text as textOf } from 'node:stream/consumers'
 import { setTimeout as pause } from 'node:timers/promises'
 import { admin } from './world.mjs'
 
 export const [primary, standby] = ['192.0.2.10', '198.51.100.20']
 export const tokens = { operator: 'leeward_operator', customer: 'leeward_customer' }
 export const statuses = { [primary]: 200, [standby]: 200 } // that the web servers answer with
+export const hook = { secret: 'a-secret-of-the-url', status: 200, events: [] } // the receiver of alerts
 
 const hash = token => createHash('sha256').update(token).digest('hex')
 
@@ -23,6 +25,7 @@ node: {name: ns1}
 dns: {listen: ["127.0.0.1:53"]}
 steering: {resolvers: [127.0.0.1], allow_targets: [192.0.2.0/24, 198.51.100.0/24], ramp: 0s}
 state: {directory: state}
+incidents: {webhooks: [{name: chat, url: "http://127.0.0.1:8025/${hook.secret}"}]}
 zones: {${zones}}
 admin:
   listen: ${new URL(admin).host}
@@ -40,6 +43,10 @@ export async function start(directory) {
     execFileSync('ip', ['address', 'add', address, 'dev', 'lo'])
     createServer((_, response) => response.writeHead(statuses[address]).end()).listen(80, address)
   }
+  createServer(async (message, response) => {
+    hook.events.push(JSON.parse(await textOf(message)).event)
+    response.writeHead(hook.status).end(message.url)
+  }).listen(8025, '127.0.0.1')
 
   writeFileSync(`${directory}/signing.key`, `${Buffer.alloc(32, 'a test').toString('base64')}\n`, { mode: 0o600 })
   await serve(directory, configuration(signing))

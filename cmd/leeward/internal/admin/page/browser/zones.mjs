@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { failures, maintenance, weakPoints } from './levels.mjs'
+import { alerts, stale, traffic, unlock } from './owner.mjs'
 import { scale } from './scale.mjs'
 import { routerToken, staying } from './signin.mjs'
 import { addFiles, dig, primary, replace, request, standby, statuses, zonesPath } from './site.mjs'
@@ -153,7 +154,7 @@ async function undo() {
   await save()
   assert.equal(await dig('example.com', 'MX'), 'ENODATA')
 
-  await page.getByRole('link', { name: 'History' }).click()
+  await page.getByRole('link', { name: 'Changes' }).click()
   const change = at => page.locator('.history tbody tr').nth(at)
   await see('10 mx.example.net.', change(0).locator('.bad'))
   await see('token operator', change(0))
@@ -187,7 +188,6 @@ async function file() {
 
   await page.getByRole('link', { name: 'example.org', exact: true }).last().click()
   await see('example.org.zone', row('192.0.2.1'))
-  await see('leeward zone convert example.org --to api', page.locator('main'))
   assert.equal(await page.locator('main tbody button').count(), 0)
   await picture('file')
   await add('A', 'www', 'IPv4 address', '192.0.2.2')
@@ -294,7 +294,7 @@ async function wholeZone() {
   const [{ ds: [ds] }] = await request('GET', `${zonesPath}/shop.example/cryptokeys`)
   assert.ok((await page.evaluate(() => navigator.clipboard.readText())).toLowerCase().endsWith(` ds ${ds}`))
   await picture('dnssec')
-  await page.getByRole('link', { name: 'Versions' }).click()
+  await page.getByRole('link', { name: 'Serials' }).click()
   await see('in service')
   await picture('versions')
 
@@ -369,9 +369,9 @@ async function sources() {
 const operator = () => signIn('operator')
 const plans = {
   short: [failover, typing, outage, meanwhile, undo, customer, notes, markupForOperators],
-  all: [failover, typing, outage, records, meanwhile, undo, file, customer, notes, wholeZone, markupForOperators,
-    others],
-  levels: [failover, maintenance, failures, weakPoints],
+  all: [failover, typing, outage, records, meanwhile, undo, file, unlock, customer, notes, wholeZone,
+    markupForOperators, others],
+  levels: [failover, maintenance, failures, traffic, stale, weakPoints, alerts, file, unlock],
   signin: [routerToken, staying, sources],
   scale: [operator, scale],
 }
