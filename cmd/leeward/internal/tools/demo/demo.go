@@ -90,6 +90,7 @@ func (d *Demo) Run(ctx context.Context) (err error) {
 	group.Go(func() error { return admin.Serve(ctx, l, d.handler(ctx), logger) })
 	group.Go(func() error { return d.welcome(ctx) })
 	group.Go(func() error { return d.browse(ctx) })
+	group.Go(func() error { return d.resolve(ctx) })
 	return group.Wait()
 }
 
@@ -161,7 +162,7 @@ func (d *Demo) welcome(ctx context.Context) error {
 		}
 	}
 	return welcome.Execute(d.opts.Out, map[string]any{"Dir": d.dir, "Port": d.opts.Port, "Admin": d.admin, "Token": d.token, "Leeward": d.opts.Command,
-		"At": adminFlag(d.admin)})
+		"At": adminFlag(d.admin), "Status": statusURL()})
 }
 
 // answers checks that a name server answers for the zone.
@@ -217,6 +218,7 @@ Drain a colo; stop and start a name server; edit the zone and reload it:
   {{.Leeward}} reload --socket {{.Dir}}/ams.sock
 
 Console, where you can also add records and zones: {{.Admin}}/#token={{.Token}}
+Public status page: {{.Status}}
 
 Files: {{.Dir}} (zones/example.com.zone, a configuration per node, log). Ctrl-C ends the demo.
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"reflect"
@@ -119,6 +120,22 @@ func (d *Demo) check(t *testing.T, when string, want map[string]string, nodes ..
 	}
 }
 
+// awaitStatusPage waits until the public page has a text.
+func awaitStatusPage(t *testing.T, text string) {
+	t.Helper()
+	var page []byte
+	hasText := func() bool {
+		if reply, err := http.Get(statusURL()); err == nil {
+			defer reply.Body.Close()
+			page, _ = io.ReadAll(reply.Body)
+		}
+		return strings.Contains(string(page), text)
+	}
+	if !util.Poll(t.Context(), time.Minute, 100*time.Millisecond, hasText) {
+		t.Errorf("the status page lacks %s:\n%.2000s", text, page)
+	}
+}
+
 // TestDemo runs the demo through all of its commands.
 func TestDemo(t *testing.T) {
 	testenv.Long(t)
@@ -144,6 +161,7 @@ func TestDemo(t *testing.T) {
 		t.Errorf("northway is %v (%v)", status.Upstreams[0], err)
 	}
 	d.awaitIncidents(t, "open: upstream northway is down: ams, iad, lhr")
+	awaitStatusPage(t, `Website</span> <span class="state disturbed">available<`)
 	if effect := d.incidents(t, d.nodes[0]).Incidents[0].Effect; effect == nil || effect.Level != api.EffectMoved {
 		t.Errorf("not every name survives: %v", effect)
 	}

@@ -44,6 +44,7 @@ const (
 	webPort    = 8080
 	gossipPort = 7946
 	beaconPort = 8443
+	statusPort = 8081
 	origin     = "example.com"
 )
 
@@ -52,6 +53,9 @@ func nodeName(n int) string { return fmt.Sprintf("ns%d-%s", n, world[n-1].name) 
 func nodeAddr(n int) netip.Addr { return netip.AddrFrom4([4]byte{127, byte(n), 0, 53}) }
 
 func webAddr(n, u int) netip.Addr { return netip.AddrFrom4([4]byte{127, byte(n), byte(u), 1}) }
+
+// statusURL returns the address of the public status page on the first node.
+func statusURL() string { return fmt.Sprintf("http://%s:%d/", nodeAddr(1), statusPort) }
 
 // upstreams returns the names of all upstreams.
 func upstreams() []string {
@@ -95,6 +99,8 @@ func configuration(n int, dnsPort uint16) string {
 	fmt.Fprintf(&b, "]\nadmin: {listen: \"\", socket: %s.sock}\nstate: {directory: state-%s}\n", world[n-1].name, world[n-1].name)
 	fmt.Fprintf(&b, "beacon: {mode: \"on\", listen: \"%s:%d\", url: \"http://beacon.%s:%[2]d/\", proxies: [127.0.0.0/8]}\n",
 		nodeAddr(n), beaconPort, origin)
+	fmt.Fprintf(&b, "status_page:\n  listen: %s:%d\n  url: %s\n", nodeAddr(n), statusPort, statusURL())
+	fmt.Fprintf(&b, "  services: [{name: www.%s, title: Website}, {name: api.%[1]s, title: API}]\n", origin)
 	fmt.Fprintf(&b, "steering: {ramp: 0s, hold: 0s}\ncheck: {type: http, port: %d, path: /healthz}\ncolos:\n", webPort)
 	for i, c := range world {
 		fmt.Fprintf(&b, "  - name: %s\n    location: {lat: %g, lon: %g}\n    uplinks:\n", c.name, c.lat, c.lon)
