@@ -45,6 +45,7 @@ nav:
       - guides/migrating.md
   - Running:
       - running/operations.md
+      - running/drill.md
       - running/troubleshooting.md
       - running/monitoring.md
       - running/edits.md

@@ -45,6 +45,17 @@ type Explanation struct {
 
 	// the hosts of the policy, and the host to which an ALIAS leads
 	Hosts []ExplainedHost `json:"hosts,omitempty"`
+
+	// the policy that steers the answer; absent: none does
+	Policy *ExplainedPolicy `json:"policy,omitempty"`
+}
+
+// ExplainedPolicy has the main settings of a policy.
+type ExplainedPolicy struct {
+	Name   string `json:"name"`   // the steered name, to which a CNAME or an ALIAS may have led
+	Kind   string `json:"kind"`   // the value of policy=
+	Check  string `json:"check"`  // name or URL of the check, and its settings after a space; "": none
+	Manual bool   `json:"manual"` // it has return=manual
 }
 
 // ExplainedClient is the client that gets the answer.

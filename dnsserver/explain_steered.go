@@ -42,6 +42,12 @@ func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
 	}
 
 	if p := tr.set.Reach().Policy(); p != nil {
+		e.Policy = &ExplainedPolicy{
+			Name:   tr.set.Owner.Lower().String(),
+			Kind:   p.Kind.String(),
+			Check:  p.Check,
+			Manual: p.Manual,
+		}
 		e.Steps = append(e.Steps, "its policy is "+p.Text)
 		if p.ByAddress() && len(n.Colos()) > 0 {
 			e.Steps = append(e.Steps, "the policy steers each address on its own, also outside all colos, because "+

@@ -24,7 +24,7 @@ type wordSource func(c *admin.Client, prefix string) []string
 func addCompletions(root *cobra.Command) {
 	for path, source := range map[string]wordSource{
 		"drain": targetWords, "undrain": drainedWords, "incidents": incidentWords,
-		"explain": nameWords, "return": nameWords,
+		"explain": nameWords, "return": nameWords, "drill": nameWords,
 		"reload": zoneWords, "zone diff": zoneWords, "zone versions": zoneWords, "zone rollback": zoneWords,
 		"zone history": zoneWords, "zone undo": zoneWords,
 		"zone records": zoneWords, "dnssec ds": zoneWords, "dnssec status": zoneWords, "dnssec roll": zoneWords,

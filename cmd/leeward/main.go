@@ -110,6 +110,7 @@ configuration, or the server cannot start; 3 no server answered.`,
 	root.AddCommand(serveCommand(), checkCommand(), reloadCommand(), upgradeCommand(), statusCommand(), incidentsCommand(), notifyCommand(), explainCommand(), whatIfCommand(),
 		zoneCommand(), dnssecCommand(), importCommand(), readyCommand(), drainCommand(), undrainCommand(), returnCommand(), challengeCommand(), keysCommand(), tokensCommand(), logCommand(), auditCommand(), demoCommand(),
 		backupCommand(), restoreCommand(), recoverCommand(), manualCommand(), loadXDPCommand(), versionCommand())
+	root.AddCommand(drillCommand())
 	root.Version = version
 	root.SetVersionTemplate("{{.Name}} {{.Version}}\n")
 	root.InitDefaultHelpCmd()
@@ -135,7 +136,7 @@ func groupCommands(root *cobra.Command) {
 	for _, group := range []struct{ title, commands string }{
 		{"Get started:", "demo init join import check serve"},
 		{"See what happens:", "status incidents explain whatif beacon notify"},
-		{"Move clients:", "drain undrain return"},
+		{"Move clients:", "drain undrain return drill"},
 		{"Manage zones:", "reload zone dnssec challenge"},
 		{"Manage access:", "tokens keys audit"},
 		{"Maintain a node:", "ready log upgrade backup restore recover"},

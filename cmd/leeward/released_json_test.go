@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"leeward/cmd/leeward/internal/state/backup"
+	"leeward/cmd/leeward/internal/tools/drill"
 	"leeward/docs"
 	"leeward/zones/delegation"
 )
@@ -143,6 +144,7 @@ var withJSON = []string{
 	"dnssec status",
 	"dnssec status .", // asks no parent
 	"drain colo:ams --reason works",
+	"drill www.example.com", // stops at the policy, before any query
 	"explain www.example.com",
 	"incidents",
 	"incidents 1",
@@ -220,6 +222,12 @@ func jsonFields(t *testing.T) (lines []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	some := []string{""}
+	drilled, err := json.Marshal(drill.Result{Primary: some, Standby: some, Others: some, Steps: make([]drill.Step, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines = append(lines, fieldsOf("leeward drill www.example.com --json ", parseJSON(t, drilled))...)
 	return append(lines, fieldsOf("leeward check --delegation example.com --json ", parseJSON(t, report))...)
 }
 

@@ -1139,6 +1139,27 @@ components:
         - lat
         - lon
       type: object
+    ExplainedPolicy:
+      description: ExplainedPolicy has the main settings of a policy.
+      properties:
+        check:
+          description: 'name or URL of the check, and its settings after a space; "": none'
+          type: string
+        kind:
+          description: the value of policy=
+          type: string
+        manual:
+          description: it has return=manual
+          type: boolean
+        name:
+          description: the steered name, to which a CNAME or an ALIAS may have led
+          type: string
+      required:
+        - name
+        - kind
+        - check
+        - manual
+      type: object
     ExplainedRamp:
       description: ExplainedRamp is the gradual return of clients to a colo.
       properties:
@@ -1205,6 +1226,11 @@ components:
           type: array
         name:
           type: string
+        policy:
+          anyOf:
+            - $ref: '#/components/schemas/ExplainedPolicy'
+            - type: "null"
+          description: 'the policy that steers the answer; absent: none does'
         rcode:
           description: rcode of the response
           type: string
@@ -5715,6 +5741,12 @@ paths:
   /v1/notify/test:
     post:
       operationId: post_v1_notify_test
+      parameters:
+        - description: the result of a drill, to send in place of the usual text
+          in: query
+          name: drill
+          schema:
+            type: string
       responses:
         "200":
           content:

@@ -219,29 +219,45 @@ func (s *Survey) resolve(ctx context.Context, name string, rrtype uint16) (deleg
 	return delegation.Reply{}, why
 }
 
-// lookUp resolves the addresses of host. If host has a CNAME, alias is the target of the CNAME. If there are no
-// addresses, why has the reason.
-func (s *Survey) lookUp(ctx context.Context, host string) (addrs []netip.Addr, alias, why string) {
+// Resolved is what a resolver says about the addresses of a name.
+type Resolved struct {
+	Addrs   []netip.Addr
+	Aliases map[string]string // the targets of the CNAME records on the way, by their owners
+	TTL     uint32            // the highest of the addresses
+	Err     string            // why a query has failed, otherwise ""
+}
+
+// Resolve asks the resolvers for the IPv4 and IPv6 addresses of a name.
+func (s *Survey) Resolve(ctx context.Context, name string) Resolved {
+	r := Resolved{Aliases: map[string]string{}}
 	for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
-		reply, failed := s.resolve(ctx, host, rrtype)
+		reply, failed := s.resolve(ctx, name, rrtype)
 		if failed != "" {
-			return addrs, alias, failed
+			r.Err = failed
+			return r
 		}
 
 		for _, rr := range reply.Msg.Answer {
 			if addr, ok := address(rr); ok {
-				addrs = append(addrs, addr)
+				r.Addrs = append(r.Addrs, addr)
+				r.TTL = max(r.TTL, rr.Header().Ttl)
 			}
-			if cname, ok := rr.(*dns.CNAME); ok && dns.CanonicalName(cname.Hdr.Name) == host {
-				alias = dns.CanonicalName(cname.Target)
+			if cname, ok := rr.(*dns.CNAME); ok {
+				r.Aliases[dns.CanonicalName(cname.Hdr.Name)] = dns.CanonicalName(cname.Target)
 			}
 		}
 	}
+	return r
+}
 
-	if len(addrs) == 0 {
-		why = "it has none"
+// lookUp resolves the addresses of host. If host has a CNAME, alias is the target of the CNAME. If there are no
+// addresses, why has the reason.
+func (s *Survey) lookUp(ctx context.Context, host string) (addrs []netip.Addr, alias, why string) {
+	r := s.Resolve(ctx, host)
+	if r.Err == "" && len(r.Addrs) == 0 {
+		r.Err = "it has none"
 	}
-	return addrs, alias, why
+	return r.Addrs, r.Aliases[host], r.Err
 }
 
 // addresses queries one server for the addresses of a name.

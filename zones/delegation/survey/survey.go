@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,9 @@ type Survey struct {
 	Colo        func(netip.Addr) string     // as in delegation.Facts
 	Patience    time.Duration               // timeout for one answer; required
 	TLSPorts    map[uint16]uint16           // maps a server's port to its TLS port; without an entry, TLS is not tried
+
+	// Local maps a public address of this host to the one at which to query it, because NAT may not lead back here.
+	Local map[netip.Addr]netip.Addr
 
 	// Exchange sends the queries of AskDelegation and AskHoster, and repeats them if needed. It may be nil.
 	Exchange func(ctx context.Context, to netip.AddrPort, query *dns.Msg) delegation.Reply
@@ -177,7 +181,7 @@ func (s *Survey) servers(facts *delegation.Facts) []delegation.Server {
 		addrs := s.Known[n.Host]
 		if len(addrs) == 0 {
 			for _, addr := range n.Addrs {
-				addrs = append(addrs, netip.AddrPortFrom(addr, 53))
+				addrs = append(addrs, netip.AddrPortFrom(cmp.Or(s.Local[addr], addr), 53))
 			}
 		}
 

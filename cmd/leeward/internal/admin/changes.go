@@ -14,6 +14,7 @@ import (
 func changeRoutes(node *control.Control, notifier *incidents.Notifications) []Route {
 	by := Param{Name: "by", Words: "who undrains; only used in requests through the admin socket"}
 	over := Param{Name: "over", Words: "a duration over which clients return; default: at once"}
+	drill := Param{Name: "drill", Words: "the result of a drill, to send in place of the usual text"}
 	return []Route{
 		{Method: "POST", Pattern: "/v1/overrides", Role: RoleDrain,
 			Summary: "Drain an address, colo, uplink or upstream, on all nodes",
@@ -50,8 +51,10 @@ func changeRoutes(node *control.Control, notifier *incidents.Notifications) []Ro
 				return notifier.NotifyTargets(r.Context()), nil
 			})},
 		{Method: "POST", Pattern: notifyPath, Role: RoleAdmin, Summary: "Send a test notification to each target in use",
-			Long: true, Reply: api.NotifyTest{},
-			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return notifier.NotifyTest(r.Context()), nil })},
+			Long: true, Query: []Param{drill}, Reply: api.NotifyTest{},
+			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) {
+				return notifier.NotifyTest(r.Context(), r.URL.Query().Get("drill")), nil
+			})},
 		{Method: "GET", Pattern: "/v1/keys", Role: RoleRead, Summary: "Fingerprints of the gossip keys, and the members that do not have the next key", Reply: api.Keys{},
 			Handle: replyWith(func(*http.Request, Caller) (any, error) { return node.Keys() })},
 		{Method: "POST", Pattern: "/v1/keys", Role: RoleAdmin, Summary: "Reload the gossip key files", Reply: api.Keys{},

@@ -145,7 +145,8 @@ func timeoutOf(method, path string) time.Duration {
 	case path == upgradePath:
 		return upgradeTimeout
 	case path == reloadPath, path == backupPath, path == signingPath, path == dnssecPath, strings.HasSuffix(path, "/diff"), strings.HasSuffix(path, "/rollback"), strings.HasSuffix(path, "/records"), strings.HasPrefix(path, recordsPath),
-		strings.HasPrefix(path, tokensPath), strings.HasSuffix(path, "/convert"), isPowerDNS(path), path == notifyPath,
+		strings.HasPrefix(path, tokensPath), strings.HasSuffix(path, "/convert"), isPowerDNS(path),
+		strings.HasPrefix(path, notifyPath),
 		strings.HasSuffix(path, "/undo"), strings.HasSuffix(path, "/restore"), strings.Contains(path, "/history?"),
 		path == weakPointsPath:
 		return zonesTimeout

@@ -98,6 +98,11 @@ func (c *Client) Undrain(place steering.Place, by, over string) error {
 	return c.Do("DELETE", "/v1/overrides/"+(&url.URL{Path: "/" + string(place)}).EscapedPath()[1:]+"?"+query.Encode(), nil, nil)
 }
 
+// NotifyDrill sends the result of a drill to each target, as a test message.
+func (c *Client) NotifyDrill(result string) (t api.NotifyTest, err error) {
+	return t, c.Do("POST", notifyPath+"?"+url.Values{"drill": {result}}.Encode(), nil, &t)
+}
+
 // Reload reloads zones and client map.
 func (c *Client) Reload(r api.ReloadRequest) (result api.ReloadResult, err error) {
 	return result, c.Do("POST", reloadPath, r, &result)

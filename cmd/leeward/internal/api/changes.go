@@ -21,6 +21,13 @@ type DrainRequest struct {
 	Over  string     `json:"over,omitempty"`  // how long clients take to leave, and later to return; "": at once
 }
 
+// DrillReason is the reason of the drains that leeward drill orders. It is all that marks them, because older nodes
+// pass on no other field. Such a drain is not notified, because the drill sends its own message.
+const DrillReason = "a test by leeward drill"
+
+// LongestDrill limits the duration of a drain with DrillReason.
+const LongestDrill = 15 * time.Minute
+
 // Planned is the action of a drain that waits for its start.
 const Planned = "planned"
 

@@ -34,7 +34,11 @@ func testID(t notification.Target) string { return notification.Identify(t.ID, t
 
 // Test sends a test message to each target.
 func Test(ctx context.Context, list []notification.Target, node string) api.NotifyTest {
-	results, message := make([]api.TestedTarget, len(list)), notification.TestMessage(node, time.Now())
+	return sendToEach(ctx, list, notification.TestMessage(node, time.Now()))
+}
+
+func sendToEach(ctx context.Context, list []notification.Target, message notification.Message) api.NotifyTest {
+	results := make([]api.TestedTarget, len(list))
 	for i, t := range list {
 		results[i] = api.TestedTarget{Name: t.Name, ID: t.ID}
 		if err := t.Send(ctx, message); err != nil {
@@ -54,7 +58,9 @@ func (l *lastTest) set(test api.NotifyTest, node string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.results = map[string]api.Delivery{}
+	if l.results == nil {
+		l.results = map[string]api.Delivery{}
+	}
 	for _, t := range test.Targets {
 		l.results[t.ID] = api.Delivery{At: time.Now().UTC(), Node: node, Error: t.Error}
 	}
@@ -71,10 +77,16 @@ func (l *lastTest) of(id string) *api.Delivery {
 	return nil
 }
 
-// NotifyTest tests the targets that are in use.
-func (n *Notifications) NotifyTest(ctx context.Context) api.NotifyTest {
-	node := n.recorder.opts.Node
-	test := Test(ctx, TestTargets(ctx, *n.config.Load(), n.version), node)
+// NotifyTest tests the targets that are in use. With the result of a drill, it sends that, and no heartbeat.
+func (n *Notifications) NotifyTest(ctx context.Context, drill string) api.NotifyTest {
+	c, node := *n.config.Load(), n.recorder.opts.Node
+	message := notification.TestMessage(node, time.Now())
+	if drill != "" {
+		c.Heartbeat = ""
+		message = notification.DrillMessage(node, drill, time.Now())
+	}
+
+	test := sendToEach(ctx, TestTargets(ctx, c, n.version), message)
 	if ctx.Err() == nil { // a caller that has left says nothing about the targets
 		n.tested.set(test, node)
 	}

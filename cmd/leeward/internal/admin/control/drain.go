@@ -26,6 +26,7 @@ import (
 //	the node is starting                                       refused
 //	unknown target, no reason, or invalid duration             error
 //	it is by degrees, and fitDegrees objects                   refused
+//	it is a drill, and drillObstacle objects                   refused
 //	it is planned or partial                                   drained: it yields by itself
 //	no uplink would be left undrained, without force           refused
 //	no healthy uplink would be left undrained, without force   refused
@@ -56,6 +57,9 @@ func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, 
 	defer c.Orders.Unlock()
 	if err := c.fitDegrees(&o); err != nil {
 		return api.Override{}, err
+	}
+	if why := c.drillObstacle(o); why != "" {
+		return api.Override{}, &api.Refusal{Reason: why}
 	}
 	plan := c.overrideOf(place.Plan())
 	if start := plan.Issued.Format(time.RFC3339); plan.Stage == steering.Planned && o.Stage == steering.Planned {
@@ -120,6 +124,25 @@ func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, 
 		shown.Warnings = append(c.otherFamily(addr), warnings...)
 	}
 	return shown, nil
+}
+
+// drillObstacle says why the drain of a drill must not begin; "": it may, or it is another drain.
+func (c *Control) drillObstacle(o steering.Override) string {
+	if o.Reason != api.DrillReason {
+		return ""
+	}
+
+	longest := api.LongestDrill + 2*time.Second // its start and its end are rounded
+	if o.Until.IsZero() || o.Until.Sub(o.Issued) > longest {
+		return "a drill must end within " + util.FormatDuration(api.LongestDrill)
+	}
+	if c.overrideOf(o.Place).Matters(c.Cluster.Time()) {
+		return fmt.Sprintf("%s is drained already", o.Place)
+	}
+	if names := c.Server.DrainOutlook(o.Place).Manual; len(names) > 0 {
+		return fmt.Sprintf("%s also serves %s, with return=manual", o.Place, firstOf(util.Map(names, c.known)))
+	}
+	return ""
 }
 
 // whereMissing says where a new drain has not arrived: on the disk, or on other nodes.

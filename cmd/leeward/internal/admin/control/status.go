@@ -48,11 +48,16 @@ func (c *Control) Status() api.Status {
 	return st
 }
 
-// BriefStatus returns only the version, the members and the overrides. Its cost does not grow with the zones.
+// BriefStatus returns only the version, the time, the members and the overrides. Its cost does not grow with the zones.
 func (c *Control) BriefStatus() api.Status {
 	now, members := c.Cluster.Time(), util.Map(c.Cluster.Members(), member)
 	orders := util.Filter(c.Cluster.Overrides(), func(o steering.Override) bool { return o.Matters(now) })
-	return api.Status{Version: c.Version, Members: members, Overrides: util.Map(orders, c.override)}
+	return api.Status{
+		Version:   c.Version,
+		Time:      now.UTC().Truncate(time.Millisecond),
+		Members:   members,
+		Overrides: util.Map(orders, c.override),
+	}
 }
 
 func colos(n *steering.Network, v *steering.Verdicts) []api.Colo {

@@ -172,6 +172,7 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 	pending := map[string]bool{}
 	failing, sent := false, s.history()
 	incidents := s.incidents(sent)
+	s.skipDrills(incidents, sent, now)
 	if s.damper != nil {
 		incidents = s.damper.observe(incidents, sent, now)
 		wait = s.damper.wait(incidents, now)

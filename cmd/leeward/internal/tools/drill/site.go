@@ -1,0 +1,323 @@
+package drill
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"leeward/cmd/leeward/internal/effect"
+	"leeward/dnsserver"
+	"leeward/internal/util"
+	"leeward/steering"
+	"leeward/zones"
+)
+
+// site is a steered name, and the way on which visitors come to it.
+type site struct {
+	public    string // the name that visitors use
+	entry     string // the first name on the way that Leeward answers for
+	zone      string // of entry
+	flattened bool   // the DNS hoster answers for public with addresses, which may come from an ALIAS to entry
+
+	policy    dnsserver.ExplainedPolicy
+	ttl       uint32
+	addresses []dnsserver.ExplainedAddress // of both families; the first is the one to drain
+	primary   []string                     // the answer now
+	standby   []string                     // the answer during the drain
+
+	others      []sharer // names that the drain moves, too
+	manual      []string // those of all moved names that have return=manual
+	nameServers []nameServer
+}
+
+// sharer is a further name on the primary.
+type sharer struct {
+	name    string // that visitors use
+	check   string
+	standby []string
+}
+
+func (s *site) place() steering.Place { return steering.Place("address:" + s.addresses[0].Address) }
+
+func (s *site) has(address string) bool {
+	return slices.ContainsFunc(s.addresses, func(a dnsserver.ExplainedAddress) bool { return a.Address == address })
+}
+
+// findSite finds the site that the subject stands for.
+func (d *drill) findSite(ctx context.Context) (*site, error) {
+	s := &site{public: d.Subject.name}
+	known, err := d.Client.Explain(s.public, "A", "")
+	if err != nil {
+		return nil, err
+	}
+	if known.Zone != "" {
+		if err := d.readPolicy(s, known.Name); err != nil {
+			return nil, err
+		}
+	}
+	if s.public == s.policy.Name {
+		s.public = d.publicName(ctx, s.policy)
+	}
+	d.result.Name = bare(s.public)
+
+	if err := d.follow(ctx, s); err != nil {
+		return nil, err
+	}
+	if err := d.readPolicy(s, s.entry); err != nil {
+		return nil, err
+	}
+	d.result.Primary = util.NotNil(s.primary)
+	return s, nil
+}
+
+// readPolicy sets the policy and the addresses of a site from the answers for a name.
+func (d *drill) readPolicy(s *site, name string) error {
+	s.addresses, s.primary = nil, nil
+	for _, qtype := range []string{"A", "AAAA"} {
+		e, err := d.Client.Explain(name, qtype, "")
+		if err != nil {
+			return err
+		}
+		if e.Policy == nil {
+			continue
+		}
+
+		s.policy = *e.Policy
+		s.addresses = append(s.addresses, e.Addresses...)
+		for _, a := range e.Addresses {
+			if a.Share > 0 {
+				s.primary = append(s.primary, a.Address)
+				s.ttl = max(s.ttl, e.TTL)
+			}
+		}
+	}
+
+	isHost := func(a dnsserver.ExplainedAddress) bool { return !isAddress(a.Address) }
+	isFailover := s.policy.Kind == steering.PolicyFailover.String() && len(s.addresses) > 1
+	if !isFailover || slices.ContainsFunc(s.addresses, isHost) {
+		return &failure{
+			text: bare(s.public) + " has no primary and standby: a drill needs policy=failover among addresses",
+			do:   "see leeward explain " + bare(name) + "; for other policies, see docs/reference/drains.md",
+		}
+	}
+	return nil
+}
+
+// publicName returns the name by which visitors know a steered name. Only the URL of its check can show it.
+func (d *drill) publicName(ctx context.Context, p dnsserver.ExplainedPolicy) string {
+	known, host := knownAs(p), checkedHost(p.Check)
+	if known != p.Name || host == "" {
+		return known
+	}
+	if host != p.Name && d.Survey.AskHoster(ctx, host).Alias == p.Name {
+		return host
+	}
+	return p.Name
+}
+
+func knownAs(p dnsserver.ExplainedPolicy) string {
+	check, _, _ := strings.Cut(p.Check, " ")
+	return effect.Known(p.Name, check) + "."
+}
+
+// follow follows the CNAME records of the public name, each at its DNS hoster, and sets the entry and its zone.
+func (d *drill) follow(ctx context.Context, s *site) error {
+	name := s.public
+	for range zones.MaxChain {
+		e, err := d.Client.Explain(name, "A", "")
+		if err != nil {
+			return err
+		}
+
+		var undelegated error // the zone may be a copy that is not in use, while the hoster has a CNAME
+		if e.Zone != "" && e.Name == name {
+			if undelegated = d.testDelegated(ctx, e.Zone); undelegated == nil {
+				s.entry, s.zone = name, e.Zone
+				return nil
+			}
+		}
+
+		found := d.Survey.AskHoster(ctx, name)
+		switch {
+		case found.Alias != "":
+			name = found.Alias
+			continue
+		case undelegated != nil:
+			return undelegated
+		case found.Err != "":
+			return &failure{"cannot ask the DNS hoster of " + bare(name) + ": " + found.Err, otherResolver}
+		}
+
+		// A bare domain cannot have a CNAME, so it may be an ALIAS at the hoster.
+		target := d.steeredFor("www." + name)
+		isUnknown := name == s.public && d.steeredFor(name) == ""
+		mayBeAlias := isUnknown && target != "" && len(found.Addrs) > 0
+		if !mayBeAlias {
+			return d.astray(s.public, name, found.Addrs)
+		}
+		name, s.flattened = target, true
+	}
+	return fmt.Errorf("the CNAME records of %s make a loop", bare(s.public))
+}
+
+const otherResolver = "repeat the drill, perhaps with another resolver: --resolver ADDRESS"
+
+// testDelegated returns an error unless the parent of a zone refers to one of the zone's own name servers.
+func (d *drill) testDelegated(ctx context.Context, zone string) error {
+	own, err := d.Client.Explain(zone, "NS", "")
+	if err != nil {
+		return err
+	}
+
+	ask := d.Survey
+	ask.Zone = zone
+	parent := ask.AskDelegation(ctx)
+	if parent.Err != "" {
+		return &failure{"cannot get the delegation of " + bare(zone) + ": " + parent.Err, otherResolver}
+	}
+
+	for _, record := range own.Answer {
+		host := record[strings.LastIndex(record, " ")+1:]
+		if slices.Contains(parent.NS, strings.ToLower(host)) {
+			return nil
+		}
+	}
+	return &failure{
+		text: d.result.Name + " does not lead to Leeward: " + bare(zone) + " is not delegated to its name servers",
+		do:   "enter the NS records at the DNS hoster or registrar; leeward status shows them",
+	}
+}
+
+// steeredFor returns the steered name whose check asks for a host, or "".
+func (d *drill) steeredFor(host string) string {
+	for _, service := range d.status.Services {
+		if checkedHost(service.Check) == host && len(service.Names) > 0 {
+			return service.Names[0] + "."
+		}
+	}
+	return ""
+}
+
+// astray returns the error for a public name whose way ends outside Leeward, at a name with some addresses.
+func (d *drill) astray(public, end string, addrs []netip.Addr) error {
+	has := describe(addrs)
+	if end != public {
+		has = "a CNAME that leads to " + bare(end)
+	}
+
+	do := "check the spelling; leeward status lists the steered names"
+	if target := d.steeredFor(public); target != "" {
+		do = "at the DNS hoster, set this record (at Cloudflare: DNS only): " + bare(public) + " CNAME " + target
+	}
+	return &failure{bare(public) + " does not lead to Leeward: its DNS hoster has " + has, do}
+}
+
+// forecast sets what the drain of the primary would do to the site, and to other names.
+func (d *drill) forecast(s *site) error {
+	f, err := d.Client.WhatIf(url.Values{"drained": {string(s.place())}, "client": {"127.0.0.1"}})
+	if err != nil {
+		return err
+	}
+	if len(f.Lost.Names) > 0 {
+		lost := f.Lost.Names[0].KnownAs
+		return &failure{
+			text: fmt.Sprintf("%s would have no working server without %s", lost, s.addresses[0].Address),
+			do:   "give it a standby that works; see: leeward explain " + lost,
+		}
+	}
+
+	// The client's answers are not all that move, and the examples may be too few.
+	s.standby = slices.Clone(s.primary)
+	moved, standbys := []string{s.policy.Name}, map[string][]string{}
+	for _, a := range f.Client.Answers {
+		name := strings.ToLower(a.Name)
+		moved = util.AppendNew(moved, name)
+		standbys[name] = append(standbys[name], a.After...)
+		if name == s.policy.Name {
+			s.standby = slices.DeleteFunc(s.standby, func(old string) bool { return slices.Contains(a.Before, old) })
+			s.standby = append(s.standby, a.After...)
+		}
+	}
+	for _, change := range f.Changes {
+		for _, example := range change.Examples {
+			name, _, _ := strings.Cut(strings.ToLower(example), " ")
+			moved = util.AppendNew(moved, name)
+		}
+	}
+	d.result.Standby = s.standby
+
+	// The bare domain is often an ALIAS, which no forecast lists.
+	for _, name := range util.Unique(moved, []string{s.zone}) {
+		p, err := d.policyOf(name)
+		if err != nil {
+			return err
+		}
+		if p != nil && slices.Contains(moved, p.Name) {
+			s.addMoved(name, *p, standbys[p.Name])
+		}
+	}
+	for _, other := range s.others {
+		d.result.Others = append(d.result.Others, bare(other.name))
+	}
+	return nil
+}
+
+// policyOf returns the policy that steers a name, or nil.
+func (d *drill) policyOf(name string) (*dnsserver.ExplainedPolicy, error) {
+	e, err := d.Client.Explain(name, "A", "")
+	if err == nil && e.Policy == nil {
+		e, err = d.Client.Explain(name, "AAAA", "")
+	}
+	return e.Policy, err
+}
+
+// addMoved records a name that the drain moves to some addresses.
+func (s *site) addMoved(name string, p dnsserver.ExplainedPolicy, standby []string) {
+	if name == s.entry && !s.flattened {
+		name = s.public
+	} else if name == p.Name {
+		name = knownAs(p)
+	}
+
+	if p.Manual {
+		s.manual = append(s.manual, bare(name))
+	}
+	if name != s.public {
+		s.others = append(s.others, sharer{name: name, check: p.Check, standby: standby})
+	}
+}
+
+// checkedHost returns the host name in the URL of a check, or "".
+func checkedHost(check string) string {
+	u := checkedURL(check)
+	if u == nil || u.Hostname() == "" {
+		return ""
+	}
+	return strings.ToLower(bare(u.Hostname())) + "."
+}
+
+// checkedURL returns the URL of a check, or nil if it is not that of a web site.
+func checkedURL(check string) *url.URL {
+	text, _, _ := strings.Cut(check, " ") // settings follow
+	return webURL(text)
+}
+
+// webURL parses a URL. It returns nil unless the scheme is http or https.
+func webURL(text string) *url.URL {
+	u, err := url.Parse(text)
+	if err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) {
+		return nil
+	}
+	return u
+}
+
+func isAddress(text string) bool { return parseAddress(text).IsValid() }
+
+// parseAddress returns the zero value for a host name.
+func parseAddress(text string) netip.Addr {
+	addr, _ := netip.ParseAddr(text)
+	return addr
+}
