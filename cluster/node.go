@@ -51,6 +51,7 @@ type Node struct {
 	link          atomic.Pointer[multipath] // transport of the present session; nil: none
 	streams       *acceptor
 	dnsStreams    *acceptor
+	setupStreams  *acceptor
 	callbacks     sync.Map // *acceptor, by memberAddr; see DialDNS
 	ledger        *ledgerSync
 	bulletins     *bulletins
@@ -86,6 +87,7 @@ func New(o Options) (*Node, error) {
 		previousPeers: o.Resume.Peers,
 		streams:       newAcceptor(o.Name),
 		dnsStreams:    newAcceptor(o.Name),
+		setupStreams:  newAcceptor(o.Name),
 		ledger:        newLedgerSync(o.Name, o.Ledger),
 		bulletins:     newBulletins(o.Name),
 		sumsOut:       make(chan [][]byte, 1),
@@ -115,6 +117,7 @@ const leaveTimeout = time.Second
 func (n *Node) Run(ctx context.Context) error {
 	defer n.streams.Close()
 	defer n.dnsStreams.Close()
+	defer n.setupStreams.Close()
 	if n.options.isStandalone() {
 		close(n.ready)
 		<-ctx.Done()

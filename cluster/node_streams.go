@@ -80,14 +80,45 @@ func (n *Node) DialDNS(ctx context.Context, member string) (net.Conn, error) {
 
 // DialDNSAt is like DialDNS for a node that does not run, and so must be given the member's address.
 func (n *Node) DialDNSAt(ctx context.Context, member string, addr netip.AddrPort) (net.Conn, error) {
-	ctx, stop := context.WithTimeout(ctx, dialTimeout)
-	defer stop()
-
-	conn, err := (&net.Dialer{Timeout: dialTimeout / 2}).DialContext(ctx, "tcp", addr.String())
+	s, err := n.dialAt(ctx, member, addr, forDNS)
 	if err != nil {
 		return nil, err
 	}
-	s, err := n.greet(ctx, tls.Client(conn, n.tlsConfig(forDNS)), member)
+	return s, nil
+}
+
+// DialSetupAt is like DialDNSAt, for the commands that set up a host. The member gets the stream from SetupStreams. If
+// its release has no such streams, the error wraps errors.ErrUnsupported.
+func (n *Node) DialSetupAt(ctx context.Context, member string, addr netip.AddrPort) (net.Conn, error) {
+	s, err := n.dialAt(ctx, member, addr, forSetup)
+	if err == nil {
+		return tcpStream{s.Conn, member}, nil
+	}
+
+	// crypto/tls exports no type for the peer's refusal.
+	if strings.HasSuffix(err.Error(), "remote error: tls: no application protocol") {
+		return nil, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
+	}
+	return nil, err
+}
+
+// dialAt opens a stream without gossip. It sends from an advertised address, because the member may admit no other.
+func (n *Node) dialAt(ctx context.Context, member string, addr netip.AddrPort, protocol string) (*memberStream, error) {
+	ctx, stop := context.WithTimeout(ctx, dialTimeout)
+	defer stop()
+
+	dialer := net.Dialer{Timeout: dialTimeout / 2}
+	for _, own := range slices.Backward(n.options.Advertise) {
+		if own.Addr().Is4() == addr.Addr().Is4() && util.CanSendFrom(own.Addr()) {
+			dialer.LocalAddr = &net.TCPAddr{IP: own.Addr().AsSlice()}
+		}
+	}
+
+	conn, err := dialer.DialContext(ctx, "tcp", addr.String())
+	if err != nil {
+		return nil, err
+	}
+	s, err := n.greet(ctx, tls.Client(conn, n.tlsConfig(protocol)), member)
 	if err != nil {
 		conn.Close()
 		return nil, err
@@ -222,6 +253,9 @@ func (n *Node) Streams() net.Listener { return n.streams }
 // DNSStreams is like Streams, for the streams that other nodes open with DialDNS. Their RemoteAddr is a TCP address.
 func (n *Node) DNSStreams() net.Listener { return n.dnsStreams }
 
+// SetupStreams is like DNSStreams, for the streams that other hosts open with DialSetupAt.
+func (n *Node) SetupStreams() net.Listener { return n.setupStreams }
+
 // acceptor delivers the streams that other nodes open.
 type acceptor struct {
 	self   memberAddr
@@ -246,8 +280,8 @@ func (a *acceptor) Accept() (net.Conn, error) {
 			}
 			s.SetDeadline(time.Time{})
 
-			if s.isForDNS() {
-				return dnsStream{s.Conn, string(s.peer)}, nil
+			if s.hasProtocol() {
+				return tcpStream{s.Conn, string(s.peer)}, nil
 			}
 			return s, nil
 		case <-a.closed:
@@ -351,7 +385,8 @@ func (d *demux) receive(conn net.Conn) {
 // acceptor.
 func (d *demux) greet(conn net.Conn, peeked *peekedConn) {
 	conn.SetDeadline(time.Now().Add(streamTimeout))
-	s := &memberStream{Conn: tls.Server(peeked, d.node.tlsConfig(forDNS, forCallback)), self: d.node.streams.self}
+	config := d.node.tlsConfig(forDNS, forCallback, forSetup)
+	s := &memberStream{Conn: tls.Server(peeked, config), self: d.node.streams.self}
 	if err := s.readName(); err != nil {
 		io.Copy(io.Discard, conn) // closing at once could reset the connection before the peer has read the reason
 		d.refuse(conn, err)
@@ -362,6 +397,8 @@ func (d *demux) greet(conn net.Conn, peeked *peekedConn) {
 	switch s.ConnectionState().NegotiatedProtocol {
 	case forDNS:
 		d.node.dnsStreams.offer(d.ctx, s)
+	case forSetup:
+		d.node.setupStreams.offer(d.ctx, s)
 	case forCallback:
 		d.node.callbacksOf(s.peer).offer(d.ctx, s)
 	default:
@@ -457,27 +494,28 @@ type memberStream struct {
 	self, peer memberAddr
 }
 
-// The protocols (ALPN) of streams with DNS messages. Other streams do not name a protocol.
+// The protocols (ALPN) of streams. Those of Dial name none.
 const (
 	forDNS      = "dot"
 	forCallback = "dot-back" // the node that opens the stream answers on it
+	forSetup    = "leeward-setup"
 )
 
-// dnsStream is an accepted stream with DNS messages. It reports the TCP addresses of its connection, which access rules
+// tcpStream is a stream with a protocol. It reports the TCP addresses of its connection, which access rules
 // and logs need.
-type dnsStream struct {
+type tcpStream struct {
 	*tls.Conn
 	peer string
 }
 
-// Peer returns the name of the node that has opened the stream.
-func (s dnsStream) Peer() string { return s.peer }
+// Peer returns the name of the node at the other end.
+func (s tcpStream) Peer() string { return s.peer }
 
 // Close closes the connection without a TLS alert, because sending the alert could block. The peer can tell from the
-// DNS messages themselves whether they are complete.
-func (s dnsStream) Close() error { return s.NetConn().Close() }
+// messages themselves whether they are complete.
+func (s tcpStream) Close() error { return s.NetConn().Close() }
 
-func (s *memberStream) isForDNS() bool { return s.ConnectionState().NegotiatedProtocol != "" }
+func (s *memberStream) hasProtocol() bool { return s.ConnectionState().NegotiatedProtocol != "" }
 
 // memberAddr is the name of a node, as the address of a stream.
 type memberAddr string

@@ -51,6 +51,22 @@ func Types() []string {
 // UsualPort returns the port that a type of check usually probes, or 0 if the type has none.
 func UsualPort(t steering.CheckType) uint16 { return typeNamed(t).port }
 
+// Try probes an address once. It returns nil if the check passes, or else the reason as a vote would give it.
+func Try(ctx context.Context, c steering.Check, addr netip.Addr) error {
+	c = withDefaults(c)
+	run, err := newCheckFunc(c, &dialer{})
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if err := run(ctx, addr); err != nil {
+		return failureOf(err, addr)
+	}
+	return nil
+}
+
 // newCheckFunc returns the function for a check. Its error names the invalid configuration key.
 func newCheckFunc(c steering.Check, d *dialer) (checkFunc, error) {
 	if t := typeNamed(c.Type); t.build != nil {
