@@ -38,6 +38,7 @@ const (
 	Drills       = 6 // "`leeward drill`"; disguise: notification.Sender.skipDrills
 	MissingVotes = 6 // "a missing vote can still end a down verdict"
 	PageSettings = 6 // "`timeout=` or `redirects=`"
+	Sync         = 6 // "`leeward sync`"
 )
 
 // Lacks reports whether a version, such as "0.3.1", lacks a feature. An unknown version lacks none.

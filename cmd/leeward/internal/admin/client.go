@@ -244,7 +244,7 @@ func (c *Client) Do(method, path string, body, into any) error {
 		return c.noAnswer(err, sent && method != http.MethodGet, wait)
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusCreated {
+	if response.StatusCode/100 != 2 {
 		var f failure
 		if err := json.NewDecoder(response.Body).Decode(&f); err != nil || f.Error == "" {
 			return fmt.Errorf("%s: unexpected response %s to %s", c.address, response.Status, path)

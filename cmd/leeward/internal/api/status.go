@@ -43,6 +43,8 @@ type Status struct {
 	Left          []Left        `json:"left"`           // what the clients of names with return=manual have left
 	Hosters       []Hoster      `json:"hosters"`        // those that are failing, the largest failure first
 
+	ConfigOutdated bool `json:"config_outdated"` // the configuration files need a reload or a restart
+
 	Outside Outside `json:"outside"` // the names that this node asks resolvers for
 	Beacon  *Beacon `json:"beacon"`  // null: no beacon is configured
 }

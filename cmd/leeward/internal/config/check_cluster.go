@@ -130,6 +130,11 @@ func (k checker) listedNodes(o Options) (name string) {
 		return o.HostName
 	}
 	k.distinctNodes()
+	for i, n := range c.Nodes {
+		if k.c.Node.Local.IsValid() && n.Name == k.c.Node.Name {
+			c.Nodes[i].Local = k.c.Node.Local
+		}
+	}
 
 	if !k.isSet("cluster.join") {
 		for _, n := range c.Nodes {
@@ -308,6 +313,16 @@ func (c *Config) HasTwoNodes() bool {
 func (c *Config) IsListed() bool {
 	return c.Cluster == nil || len(c.Cluster.Nodes) == 0 ||
 		slices.ContainsFunc(c.Cluster.Nodes, func(n ListedNode) bool { return n.Name == c.Node.Name })
+}
+
+// NodeAt returns the entry of cluster.nodes that has an address.
+func (c *Cluster) NodeAt(a netip.Addr) (ListedNode, bool) {
+	for _, n := range c.Nodes {
+		if slices.Contains(n.Addresses, a) {
+			return n, true
+		}
+	}
+	return ListedNode{}, false
 }
 
 // IsBehindNAT reports whether the entry of this node in cluster.nodes has a local address.

@@ -395,6 +395,9 @@ func (k checker) signingKeys(s *Signing, path string) {
 			return
 		}
 		k.warnOpen(at, file, open)
+		for _, half := range []string{file, keyFileBase(file) + ".key"} {
+			k.files[half], _, _ = readPrivate(half) // readSigningKey has reported errors
+		}
 		s.Keys = append(s.Keys, key)
 	}
 

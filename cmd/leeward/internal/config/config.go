@@ -72,6 +72,8 @@ func (c *Config) checksByName() map[string]steering.Check {
 type Node struct {
 	Name string // unique in the cluster
 	Colo string // "": an observer outside all colos
+
+	Local netip.Addr // replaces local in its entry of cluster.nodes; zero: none
 }
 
 // DNS configures the DNS server.
@@ -242,6 +244,8 @@ type Cluster struct {
 	NextKey   Secret         `mapstructure:"-"` // read from NextKeyFile; nil: none
 	Allow     []netip.Prefix // addresses of other nodes; empty: any
 	Voters    []string       // names of the nodes that must store dynamic records; empty: none
+
+	ShareSettings bool `mapstructure:"share_settings"` // the other listed nodes may fetch the configuration
 
 	FirstToken [32]byte `mapstructure:"first_token_sha256"` // is also in Admin.Tokens; zero: none
 }

@@ -164,6 +164,8 @@ func nodeKeys() []key {
 			description: "unique in the cluster"},
 		{name: "colo", kind: identifier(), flag: "node-colo",
 			description: "one of `colos`. Without it the node is an observer outside all colos, and with `beacon` an [outpost](../guides/beacon.md#outposts)"},
+		{name: "local", kind: addr(),
+			description: "behind NAT: the address that this host has. It replaces `local` in its entry of `cluster.nodes`"},
 	}
 }
 
@@ -373,6 +375,9 @@ func clusterKeys() []key {
 		{name: "voters", kind: identifier(), list: true, defaultWords: "[]",
 			description: "names of the nodes that [must store](../guides/dynamic.md#voting-nodes) the records of `zones.dynamic` and of the API, such as " +
 				"`[ns1-ams, ns2-lhr, ns3-iad]`. The same on all nodes"},
+		{name: "share_settings", kind: boolean(), fallback: false,
+			description: "let the hosts in `nodes` fetch this file and its secret files, with " +
+				"[`leeward sync`](../running/cluster.md#change-a-setting-on-all-nodes) and `leeward join`"},
 		{name: "first_token_sha256", kind: sum256(),
 			description: "SHA-256 of the token that `leeward init` prints. It has the name `init` and the role " +
 				"`admin`, and does not change the default of `admin.anonymous`"},

@@ -18,6 +18,9 @@ import (
 	"leeward/internal/util"
 )
 
+// InstalledFile is the configuration of the installed server.
+const InstalledFile = "/etc/leeward/leeward.yaml"
+
 // maxFile is the maximum size of a configuration in octets. A thousand colos need far less.
 const maxFile = 16 << 20
 

@@ -21,8 +21,8 @@ func TestRefuseKeys(t *testing.T) {
 		{name: "indented too far", text: "dns:\n  zones: {directory: z}\n",
 			want: `leeward.yaml:2: unknown key "dns.zones.directory": did you mean zones.directory?`},
 		{name: "name of a key elsewhere", text: "zones: {directory: z}\nnode: {address: 192.0.2.1, role: x}\n", want: `
-leeward.yaml:2: unknown key "node.address" (allowed: name, colo)
-leeward.yaml:2: unknown key "node.role" (allowed: name, colo)
+leeward.yaml:2: unknown key "node.address" (allowed: name, colo, local)
+leeward.yaml:2: unknown key "node.role" (allowed: name, colo, local)
 `},
 		{name: "long group", text: "zones: {directory: z}\nsteering: {ttl: {low: 5s}}\n",
 			want: `leeward.yaml:2: unknown key "steering.ttl.low" (allowed: max, min)`},
@@ -70,7 +70,7 @@ leeward.yaml:4: colos[0].uplinks[0]: prefixes is missing
 `},
 		{name: "variable", text: "zones: {directory: z}\n", environ: []string{"LEEWARD_NODE_NAM=x", "LEEWARD_COLOS=x", "LEEWARD_NODE=1", "LEEWARD=1", "LEEWARD_PORT=53"}, want: `
 LEEWARD_COLOS: colos: only the file can set a list of groups
-LEEWARD_NODE: unknown variable (allowed: LEEWARD_NODE_NAME, LEEWARD_NODE_COLO)
+LEEWARD_NODE: unknown variable (allowed: LEEWARD_NODE_NAME, LEEWARD_NODE_COLO, LEEWARD_NODE_LOCAL)
 LEEWARD_NODE_NAM: unknown variable: did you mean LEEWARD_NODE_NAME?
 LEEWARD_PORT: unknown variable (allowed: LEEWARD_NODE_*, LEEWARD_DNS_*, LEEWARD_ZONES_*, LEEWARD_CANARY_*, LEEWARD_CLUSTER_*, LEEWARD_STEERING_*, LEEWARD_CHECK_*, LEEWARD_BEACON_*, LEEWARD_ADMIN_*, LEEWARD_INCIDENTS_*, LEEWARD_STATE_*, LEEWARD_LOG_*, LEEWARD_DNSTAP_*, LEEWARD_STATUS_PAGE_*, LEEWARD_PROCESS_*)
 `},

@@ -43,6 +43,9 @@ func (s *Source) Edited() string {
 	return ""
 }
 
+// SecretFiles returns the text of each file with a secret, by its path. The gossip key is not among them.
+func (s *Source) SecretFiles() map[string][]byte { return maps.Clone(s.files) }
+
 // Sum returns the checksum of the text.
 func (s *Source) Sum() [sha256.Size]byte { return sha256.Sum256(s.Text) }
 

@@ -48,6 +48,7 @@ const (
 	sessionsFile  = "sessions.json"
 	liveFile      = "live.json"
 	identityFile  = "identity.json"
+	settingsFile  = "settings.json"
 	socketsFile   = "sockets.json"
 	marksFile     = "list-marks.json"
 	revivedFile   = "revived.json"
@@ -89,6 +90,22 @@ func (d Directory) Listened() (addrs []netip.Addr) {
 
 // KeepSockets stores sockets in place of the earlier ones.
 func (d Directory) KeepSockets(list []string) error { return create(d, socketsFile, list) }
+
+// SettingsVersion is a version of the settings that a node has had.
+type SettingsVersion struct {
+	Digest string    `json:"digest"`
+	Since  time.Time `json:"since"` // when the node last changed to it
+}
+
+// SettingsHistory returns the stored versions of the settings, oldest first. It changes no file.
+func (d Directory) SettingsHistory() ([]SettingsVersion, error) {
+	return read[SettingsVersion](d, settingsFile)
+}
+
+// KeepSettingsHistory stores the versions of the settings.
+func (d Directory) KeepSettingsHistory(list []SettingsVersion) error {
+	return create(d, settingsFile, list)
+}
 
 // Verdicts returns the stored verdicts.
 func (d Directory) Verdicts() ([]steering.Remembered, error) {

@@ -87,8 +87,10 @@ func New(o Options) *Control { return &Control{Options: o} }
 // Explain returns why a client gets its answer.
 func (c *Control) Explain(name zones.Name, qtype uint16, asker dnsserver.Asker) (*dnsserver.Explanation, error) {
 	view := c.Server.View()
-	if steered := effect.Steered(view, name.Bare()); steered != name.Bare() && view.Zones.Find([]byte(name), 0) == nil {
-		name = zones.HostName(steered)
+	if view != nil && view.Zones.Find([]byte(name), 0) == nil {
+		if steered := effect.Steered(view, name.Bare()); steered != name.Bare() {
+			name = zones.HostName(steered)
+		}
 	}
 	return c.explain(func() (*dnsserver.Explanation, error) { return c.Server.Explain(name, qtype, asker) })
 }

@@ -75,7 +75,7 @@ func (c *Control) memberProblems(f *api.Findings) {
 func reportAbsent(f *api.Findings, node, how string) {
 	f.Warn("node %s is %s, so resolvers may have one name server less", node, how).Risk(risks.KindNode+"/"+node).
 		Do("see whether %s runs: systemctl status leeward. If not, start it. "+
-			"If it is gone for good, follow \"Remove a node\" in docs/running/cluster.md", node)
+			"If it is gone for good, run on another node: leeward node remove %[1]s", node)
 }
 
 // nameServers remembers the addresses of the members that are name servers, because the cluster forgets a stopped node

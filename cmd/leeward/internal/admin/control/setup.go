@@ -59,7 +59,7 @@ func (c *Control) setupProblems(f *api.Findings, level string) {
 		others := util.Filter(c.Cluster.Members(), func(m cluster.Member) bool { return m.Name != c.Config.Node.Name })
 		if len(others) > 0 && util.Count(others, func(m cluster.Member) bool { return c.saysNoTarget(m.Name) }) == len(others) {
 			f.Warn("nobody is notified if this host fails: node %s has no incidents.webhooks", others[0].Name).
-				Do("set the same there, and run there: leeward reload --config-too")
+				Do("run there: leeward sync. Or set the same there, and run: leeward reload --config-too")
 		}
 	}
 }

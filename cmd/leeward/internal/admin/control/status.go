@@ -34,6 +34,7 @@ func (c *Control) Status() api.Status {
 		st.Services, st.ServiceCounts = c.services(view, view.Verdicts.AllServices(), name)
 	}
 	st.Effect, st.Names = effects.All(), withLevels(c.Server.Names("", api.ListedFirst), effects)
+	st.ConfigOutdated = brief.ConfigOutdated
 	st.Outside = c.Zones.Hosts.Status()
 	st.Hosters = hosters(c.Server.View())
 	st.Left = c.left(c.Server.View())
@@ -53,10 +54,11 @@ func (c *Control) BriefStatus() api.Status {
 	now, members := c.Cluster.Time(), util.Map(c.Cluster.Members(), member)
 	orders := util.Filter(c.Cluster.Overrides(), func(o steering.Override) bool { return o.Matters(now) })
 	return api.Status{
-		Version:   c.Version,
-		Time:      now.UTC().Truncate(time.Millisecond),
-		Members:   members,
-		Overrides: util.Map(orders, c.override),
+		Version:        c.Version,
+		Time:           now.UTC().Truncate(time.Millisecond),
+		Members:        members,
+		Overrides:      util.Map(orders, c.override),
+		ConfigOutdated: c.Settings.Outdated(),
 	}
 }
 

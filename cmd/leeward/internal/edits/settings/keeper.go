@@ -21,13 +21,14 @@ import (
 // Options are the values and functions that a Keeper gets from its node.
 type Options struct {
 	Start
-	Gate    *rollout.Gate
-	InForce func() *Settings
-	Ready   func() bool            // queries are being answered
-	Writing func(file string) bool // a program is writing the file
-	LostKey func() bool            // the key files lack the gossip key in use
-	Orders  sync.Locker            // locked while an operator's order is carried out
-	Logger  *slog.Logger
+	Gate     *rollout.Gate
+	InForce  func() *Settings
+	Ready    func() bool            // queries are being answered
+	Writing  func(file string) bool // a program is writing the file
+	LostKey  func() bool            // the key files lack the gossip key in use
+	Reloaded func()                 // is called after each reload
+	Orders   sync.Locker            // locked while an operator's order is carried out
+	Logger   *slog.Logger
 
 	// Supports returns why the other nodes cannot work with a new configuration yet. A start does not ask it.
 	Supports func(*config.Config) error
@@ -87,6 +88,7 @@ func (k *Keeper) Resume() {
 func (k *Keeper) Reload() (text string, err error) {
 	text, err = k.reload()
 	k.logRefusal(err)
+	k.Reloaded()
 	return text, err
 }
 
@@ -163,7 +165,7 @@ func (k *Keeper) apply(next *Settings) (text string, err error) {
 		return "", err
 	}
 
-	parts := needRestart(k.Config, next.Config)
+	parts := NeedRestart(k.Config, next.Config)
 	if k.LostKey() {
 		parts = append(parts, "cluster.key_file (to change it without an interruption: leeward keys rotate)")
 	}
@@ -329,7 +331,7 @@ func (p *pending) words() string {
 // Outdated reports whether the files have a configuration that the node will not run until an operator acts.
 func (k *Keeper) Outdated() bool {
 	return k.Newest().Config.Source.Edited() != "" || k.Fate() == rollout.Withdrawn ||
-		len(needRestart(k.Config, k.InForce().Config)) > 0 || k.LostKey()
+		len(NeedRestart(k.Config, k.InForce().Config)) > 0 || k.LostKey()
 }
 
 // FileProblems reports if the configuration file was refused, needs a reload or a restart, or cannot be saved. It shows
@@ -351,7 +353,7 @@ func (k *Keeper) FileProblems(f *api.Findings) {
 		}
 	} else if file := k.Newest().Config.Source.Edited(); file != "" {
 		f.Warn("the configuration has changed, but is not in use: %s", file).Do("leeward reload --config-too")
-	} else if parts := needRestart(k.Config, k.InForce().Config); len(parts) > 0 {
+	} else if parts := NeedRestart(k.Config, k.InForce().Config); len(parts) > 0 {
 		f.Warn("parts of the configuration need a restart: %s", strings.Join(parts, ", ")).
 			Do("restart this node: systemctl restart leeward")
 	}

@@ -95,8 +95,8 @@ func (s *Settings) MapFiles() []api.GeoFile {
 	return s.Clients.Status()
 }
 
-// needRestart returns the changed parts of a configuration that only a restart can apply.
-func needRestart(started, now *config.Config) []string {
+// NeedRestart returns the changed parts of a configuration that only a restart can apply.
+func NeedRestart(started, now *config.Config) []string {
 	var parts []string
 	for _, part := range []struct {
 		name   string
@@ -129,7 +129,7 @@ func needRestart(started, now *config.Config) []string {
 }
 
 // fixedPart returns the settings of a cluster that cannot change without a restart. Those that can are the
-// contents of its key files, the first token, and which nodes vote.
+// contents of its key files, the first token, which nodes vote, and whether it shares its settings.
 func fixedPart(c *config.Cluster) any {
 	if c == nil {
 		return nil
@@ -139,6 +139,7 @@ func fixedPart(c *config.Cluster) any {
 		bare.Key = config.Secret{} // not nil, because adding or removing the key needs a restart
 	}
 	bare.NextKey, bare.FirstToken = nil, [32]byte{}
+	bare.ShareSettings = false
 	if len(bare.Voters) > 0 {
 		bare.Voters = []string{} // not nil, because adding or removing the list needs a restart
 	}

@@ -44,6 +44,7 @@ import (
 	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/node/listeners"
+	"leeward/cmd/leeward/internal/node/share"
 	"leeward/cmd/leeward/internal/node/sockets"
 	"leeward/cmd/leeward/internal/node/systemd"
 	"leeward/cmd/leeward/internal/observe/floods"
@@ -122,6 +123,7 @@ type Daemon struct {
 	dynamic       *dynamic.Records // nil: no zone has dynamic records
 	zones         *served.Chain
 	signing       *dnssec.Monitor
+	sharing       *share.Server
 	alike         *alike.Monitor
 	health        *health.Monitor
 	loss          *health.LossWatch

@@ -30,6 +30,7 @@ import (
 	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/node/listeners"
+	"leeward/cmd/leeward/internal/node/share"
 	"leeward/cmd/leeward/internal/observe/floods"
 	"leeward/cmd/leeward/internal/observe/metrics"
 	"leeward/cmd/leeward/internal/observe/uptime"
@@ -318,7 +319,9 @@ func (d *Daemon) connectZones(sources *served.Sources) {
 		Logger:  d.log,
 
 		Supports: func(cfg *config.Config) error { return d.zones.Supports(cfg, d.server.View()) },
+		Reloaded: func() { d.sharing.Record() },
 	}, d.started)
+	d.sharing = share.NewServer(d.settings, d.node.SetupStreams(), d.ready, d.log)
 
 	challenges := acme.New(acme.Options{
 		By:      func(user string) string { return control.By(user, name) },

@@ -68,7 +68,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	watchPorts := func(ctx context.Context) error { return d.health.WatchPorts(ctx, d.server, d.config) }
 	tasks := append(d.tasks(), serve, watchPorts, d.control.FollowSetup, d.control.ShareNoTarget, d.loss.Run)
 	tasks = append(tasks, d.alike.Run, d.zones.Watch.Run)
-	tasks = append(tasks, d.risks.Run, d.delegations.Run)
+	tasks = append(tasks, d.risks.Run, d.delegations.Run, d.sharing.Run)
 	for i, run := range tasks {
 		group.Go(func() error {
 			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)

@@ -1,0 +1,73 @@
+package share
+
+import (
+	"slices"
+	"time"
+
+	"leeward/cmd/leeward/internal/state"
+)
+
+// History has the versions of the settings that a host has had, each once. The last is its present one.
+type History []state.SettingsVersion
+
+const mostVersions = 100
+
+// With returns the history of a host that now has the settings with this digest.
+func (h History) With(digest string, now time.Time) History {
+	if h.present().Digest == digest {
+		return h
+	}
+
+	others := slices.DeleteFunc(slices.Clone(h), func(v state.SettingsVersion) bool { return v.Digest == digest })
+	others = others[max(len(others)-mostVersions+1, 0):]
+	return append(others, state.SettingsVersion{Digest: digest, Since: now})
+}
+
+func (h History) present() state.SettingsVersion {
+	if len(h) == 0 {
+		return state.SettingsVersion{}
+	}
+	return h[len(h)-1]
+}
+
+// Has reports whether the host has had the settings with this digest.
+func (h History) Has(digest string) bool {
+	return slices.ContainsFunc(h, func(v state.SettingsVersion) bool { return v.Digest == digest })
+}
+
+// Relation says how the settings of one host relate to those of another.
+type Relation int
+
+// The relations.
+const (
+	Same Relation = iota
+	Older
+	Newer
+	Diverged // both were edited, or their history is lost
+)
+
+// Compare returns how the present settings of h relate to those of another host.
+//
+//	h has had the other's    the other has had h's    h is
+//	has them now             has them now             the same
+//	no                       yes                      older
+//	yes                      no                       newer
+//	yes                      yes                      newer if it has changed later: an edit was undone
+//	no                       no                       diverged
+func (h History) Compare(other History) Relation {
+	own, theirs := h.present(), other.present()
+	hadTheirs, theyHadOwn := h.Has(theirs.Digest), other.Has(own.Digest)
+
+	switch {
+	case own.Digest == theirs.Digest:
+		return Same
+	case !hadTheirs && !theyHadOwn:
+		return Diverged
+	case !hadTheirs:
+		return Older
+	case !theyHadOwn || own.Since.After(theirs.Since):
+		return Newer
+	default:
+		return Older
+	}
+}

@@ -1,0 +1,79 @@
+// Package share lets the commands on one host fetch the settings of another node, and have it test their port 53. A node
+// only answers: it never takes settings from another one.
+//
+//	settings.go  what is shared, and which lines are for one host only
+//	history.go   which of two versions is newer
+//	server.go    answers requests on a node
+//	client.go    sends them
+//	port.go      tests port 53
+package share
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"leeward/cmd/leeward/internal/config"
+	"leeward/zones/textfile"
+)
+
+// Settings are the files that all nodes have in common, except the gossip key.
+type Settings struct {
+	Text    string            `json:"text"`    // of the configuration, without the lines for one host only
+	Secrets map[string]string `json:"secrets"` // texts by their path in the directory of the configuration
+}
+
+// SettingsOf returns the shared part of a configuration. A secret file belongs to it if it is below the directory of the
+// configuration, and a shared line mentions it.
+func SettingsOf(cfg *config.Config) Settings {
+	s := Settings{Text: WithoutHostOnly(textfile.Text(cfg.Source.Text)), Secrets: map[string]string{}}
+	directory, _ := filepath.Abs(filepath.Dir(cfg.Source.File)) // after an error, no file is inside
+	files := cfg.Source.SecretFiles()
+	for path, text := range files {
+		// A DNSSEC key has two files, and the configuration may name either of them, or omit the suffix.
+		mention := filepath.Base(path)
+		if stem := strings.TrimSuffix(path, filepath.Ext(path)); files[stem+".private"] != nil {
+			mention = filepath.Base(stem)
+		}
+
+		absolute, _ := filepath.Abs(path)
+		name, _ := filepath.Rel(directory, absolute)
+		if filepath.IsLocal(name) && strings.Contains(s.Text, mention) {
+			s.Secrets[name] = string(text)
+		}
+	}
+	return s
+}
+
+// Digest identifies the content of the settings.
+func (s Settings) Digest() string {
+	h := sha256.New()
+	fmt.Fprintf(h, "%q", Comparable(s.Text))
+	for _, name := range slices.Sorted(maps.Keys(s.Secrets)) {
+		fmt.Fprintf(h, " %q %q", name, s.Secrets[name])
+	}
+	return fmt.Sprintf("%x", h.Sum(nil))
+}
+
+// HostOnly ends a line of the configuration that other hosts do not get.
+const HostOnly = " # this host only\n"
+
+var hostOnlyLine = regexp.MustCompile(`(?m)^[ \t]*[^\s#].*(?i:#[ \t]*this host only)[ \t]*(?:\n|\z)`)
+
+// IsHostOnly reports whether a line of the configuration is for its host only.
+func IsHostOnly(line string) bool { return hostOnlyLine.MatchString(line) }
+
+// WithoutHostOnly returns the text of a configuration as other hosts get it.
+func WithoutHostOnly(text string) string { return hostOnlyLine.ReplaceAllString(text, "") }
+
+var breakAfterBrace = regexp.MustCompile(`\{\n *`)
+
+// Comparable returns a configuration without what may differ between hosts: their own lines, a line break that makes
+// room for these in a mapping with braces, and the one at the end.
+func Comparable(text string) string {
+	return strings.TrimRight(breakAfterBrace.ReplaceAllString(WithoutHostOnly(text), "{"), "\n")
+}
