@@ -81,6 +81,7 @@ func TestBlocksOf(t *testing.T) {
 //	begins with a key of leeward.yaml      loaded, together with the complete example
 //	has records with the class IN          checked as a part of a zone
 //	is fenced, on a page about init        run by packaging/debian/test-start, which fails if it leaves one out
+//	is named by "block" in a story there   run or compared there
 //	is named by "recipe" in a script       run there
 //	is listed in testdata/blocks.txt       what that line says
 func TestDocumentedBlocks(t *testing.T) {
@@ -89,7 +90,7 @@ func TestDocumentedBlocks(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	tested := slices.Concat(scriptedBlocks(t, pages), listedBlocks(t, pages))
+	tested := slices.Concat(scriptedBlocks(t, pages), storyBlocks(t, pages), listedBlocks(t, pages))
 	for name, text := range pages {
 		for _, b := range blocksOf(name, text) {
 			var err error
@@ -132,6 +133,29 @@ func scriptedBlocks(t *testing.T, pages map[string]string) (blocks []block) {
 		if strings.Contains(string(text), "\nreadme\n") {
 			all := blocksOf("start/getting-started.md", pages["start/getting-started.md"])
 			blocks = append(blocks, slices.DeleteFunc(all, func(b block) bool { return b.language != "sh" })...)
+		}
+	}
+	return blocks
+}
+
+// storyBlocks returns the blocks that the stories of packaging/debian/test-start take from the manual.
+func storyBlocks(t *testing.T, pages map[string]string) (blocks []block) {
+	stories, err := filepath.Glob("../../packaging/debian/stories/*")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, story := range stories {
+		text, err := os.ReadFile(story)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile(`(?m)^block (\S+) (?:'([^']*)'|([^\s;]+))`).FindAllStringSubmatch(string(text), -1) {
+			b, err := findBlock(pages, m[1]+".md", m[2]+m[3])
+			if err != nil {
+				t.Errorf("%s: %v", story, err)
+			}
+			blocks = append(blocks, b)
 		}
 	}
 	return blocks

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,21 +13,21 @@ import (
 	"golang.org/x/term"
 
 	"leeward/cmd/leeward/internal/config"
-	"leeward/cmd/leeward/internal/node/sockets"
+	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/setup"
 )
 
 func initCommand() *cobra.Command {
 	var dir, notify, domain, from string
 	var resolvers []string
-	var install bool
+	var install, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "init DOMAIN ADDRESS...",
 		Short: "Set up failover between your servers, for a name or a domain",
 		Long: `Write a configuration, a zone and a gossip key for servers that are both web servers and name servers.
 
 With --install, as root on the primary, init puts them into /etc/leeward, starts the service, and tests it. It prints a
-secret line for "leeward join" on the other servers. Running it again is harmless. The exit code is 1 if a test fails.
+secret line for "leeward join" on the other servers. Running it again changes nothing. The exit code is 1 if a test fails.
 If DOMAIN begins with https://, the servers are checked over HTTPS.
 
 A name such as www.example.com moves alone: the domain and its mail stay at your DNS hoster. A registered domain such
@@ -47,7 +46,7 @@ whether its own line works. Without a network, it sets none.
 With --notify, Leeward tells you of outages by mail, on your phone or in a chat: see docs/reference/notifications.md.
 
 On a terminal, init asks for missing arguments, and then also where to notify you. It overwrites no file, except
-that --install replaces the untouched example of the package.`,
+that --install replaces the untouched example of the package. For a further site, use "leeward add".`,
 		Example: `  leeward init www.example.com 192.0.2.10 198.51.100.20 --install                     keep the DNS hoster
   leeward init example.com 192.0.2.10 198.51.100.20 --from export.txt                 move a domain that is in use
   leeward init example.com 192.0.2.10,2001:db8:1::10 198.51.100.20,2001:db8:2::20     with IPv6
@@ -79,17 +78,19 @@ that --install replaces the untouched example of the package.`,
 				return usageError{err}
 			}
 
-			switch {
-			case !install:
-				s.FindWitnesses(cmd.Context(), parent.Resolvers)
-				err = s.Write(cmd.OutOrStdout(), dir, sockets.HostAddresses())
-			case cmd.Flags().Changed("out"):
+			if install && cmd.Flags().Changed("out") {
 				return usageError{errors.New("use only one of --install and --out")}
-			default:
-				err = setUp(cmd, func(h setup.Installer) (string, error) {
+			}
+
+			err = onHost(cmd, defaultConfig, asJSON, func(h change.Host) error {
+				if !install {
+					s.FindWitnesses(cmd.Context(), parent.Resolvers)
+					return s.Write(h, dir)
+				}
+				return setUp(cmd, h, false, func(h setup.Installer) (string, error) {
 					return h.Init(cmd.Context(), s, parent.Resolvers)
 				})
-			}
+			})
 			if err == nil || errors.Is(err, errBad) {
 				warn(cmd.ErrOrStderr(), s.Warnings())
 			}
@@ -103,61 +104,60 @@ that --install replaces the untouched example of the package.`,
 	cmd.Flags().StringArrayVar(&resolvers, "resolver", nil,
 		"resolver that finds the witnesses, `ADDR[:PORT]` (default: those of this host)")
 	cmd.Flags().BoolVar(&install, "install", false, "write into /etc/leeward, start the service, and test it")
+	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 
 func joinCommand() *cobra.Command {
-	var copied, show bool
+	var copied, show, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "join",
-		Short: "Set up a standby or a reinstalled server",
-		Long: `Read the secret line of "leeward init --install" from standard input, put its configuration and keys into
-/etc/leeward, start the service, and test it. A reinstalled server gets its zone files back from another one.
+		Short: "Set up a standby, a further node or a reinstalled server",
+		Long: `Read the secret line of "leeward init --install" or "leeward node" from standard input, put the configuration and its
+keys into /etc/leeward, start the service, and test it. Another node gives this host its newest settings, tells it
+whether it is behind NAT, and tests its port 53. A reinstalled server also gets its zone files back.
 
-Only the untouched example of the package is replaced. Running it again is harmless. The exit code is 1 if a test fails.`,
+A host that is set up keeps its settings, so running it again changes nothing. The exit code is 1 if a test fails.`,
 		Example: `  leeward join
   ssh root@198.51.100.20 leeward join --print | leeward join`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 || show && copied { // noArgs would print the secret
+			if len(args) > 0 || (show && copied) { // noArgs would print the secret
 				return usageError{errors.New("usage: leeward join [--print | --copied]; it asks for the secret line")}
-			} else if !show {
-				return setUp(cmd, func(h setup.Installer) (string, error) {
+			}
+
+			return onHost(cmd, defaultConfig, asJSON, func(h change.Host) (err error) {
+				if show {
+					h.Result.Line, err = setup.Line(h)
+					h.Printf("%s\n", h.Result.Line)
+					return err
+				}
+				return setUp(cmd, h, copied, func(h setup.Installer) (string, error) {
 					return setup.LastStep, h.Join(cmd.Context(), os.Stdin, copied)
 				})
-			}
-			line, err := installer(cmd).Line()
-			fmt.Fprintln(cmd.OutOrStdout(), line)
-			return err
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&show, "print", false, "only print the secret line, with the present files of this server")
-	cmd.Flags().BoolVar(&copied, "copied", false, "read no line, and restart with the files that are in /etc/leeward")
+	cmd.Flags().BoolVar(&copied, "copied", false, "read no line, and use the files that are in /etc/leeward")
+	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 
-func installer(cmd *cobra.Command) setup.Installer {
-	return setup.Installer{Directory: filepath.Dir(defaultConfig), Addresses: sockets.HostAddresses(),
-		Out: cmd.OutOrStdout()}
-}
-
 // setUp installs files, starts the service, and prints the next steps.
-func setUp(cmd *cobra.Command, install func(setup.Installer) (next string, err error)) error {
+func setUp(cmd *cobra.Command, h change.Host, copied bool, install func(setup.Installer) (next string, err error)) error {
 	if os.Geteuid() != 0 {
 		return usageError{errors.New("only root can set up the server: repeat the command with sudo")}
 	}
-	next, err := install(installer(cmd))
-	if err != nil {
-		return err
-	}
 
-	failed, err := installer(cmd).Start(cmd.Context())
-	if err != nil {
-		return err
+	installer := setup.Installer{Host: h}
+	next, err := install(installer)
+	if err == nil {
+		err = installer.Start(cmd.Context(), copied)
 	}
-	if fmt.Fprint(cmd.OutOrStdout(), next); failed {
-		return errBad
+	if err == nil {
+		h.Printf("%s", next)
 	}
-	return nil
+	return err
 }
 
 // askMissing asks for the addresses, and for the domain if args is empty. It repeats a question after a wrong answer.

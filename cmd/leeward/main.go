@@ -17,7 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/node/daemon"
 	"leeward/cmd/leeward/internal/output"
-	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/internal/util"
 )
 
@@ -65,7 +65,7 @@ func exitCode(err error) int {
 	case errors.As(err, new(*admin.NoServer)):
 		return exitNoServer
 	case errors.As(err, new(usageError)), errors.As(err, new(*daemon.StartError)),
-		errors.As(err, new(*admin.BadRequest)), errors.As(err, new(setup.Refusal)):
+		errors.As(err, new(*admin.BadRequest)), errors.As(err, new(change.Refusal)):
 		return exitUsage
 	default:
 		return exitBad
@@ -107,6 +107,7 @@ configuration, or the server cannot start; 3 no server answered.`,
 		return usageError{fmt.Errorf("%w (see: %s --help)", err, cmd.CommandPath())}
 	})
 	root.AddCommand(initCommand(), joinCommand(), beaconCommand())
+	root.AddCommand(addCommand(), syncCommand(), nodeCommand())
 	root.AddCommand(serveCommand(), checkCommand(), reloadCommand(), upgradeCommand(), statusCommand(), incidentsCommand(), notifyCommand(), explainCommand(), whatIfCommand(),
 		zoneCommand(), dnssecCommand(), importCommand(), readyCommand(), drainCommand(), undrainCommand(), returnCommand(), challengeCommand(), keysCommand(), tokensCommand(), logCommand(), auditCommand(), demoCommand(),
 		backupCommand(), restoreCommand(), recoverCommand(), manualCommand(), loadXDPCommand(), versionCommand())
@@ -135,6 +136,7 @@ configuration, or the server cannot start; 3 no server answered.`,
 func groupCommands(root *cobra.Command) {
 	for _, group := range []struct{ title, commands string }{
 		{"Get started:", "demo init join import check serve"},
+		{"Change the set-up:", "add sync node"},
 		{"See what happens:", "status incidents explain whatif beacon notify"},
 		{"Move clients:", "drain undrain return drill"},
 		{"Manage zones:", "reload zone dnssec challenge"},

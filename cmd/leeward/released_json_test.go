@@ -131,6 +131,7 @@ func fieldsOf(at string, value any) (lines []string) {
 
 // withJSON lists the commands that print JSON.
 var withJSON = []string{
+	"add shop.example.com --config missing.yaml", // these commands print JSON after an error, too
 	"audit",
 	"backup leeward.backup",
 	"beacon status",
@@ -148,13 +149,19 @@ var withJSON = []string{
 	"explain www.example.com",
 	"incidents",
 	"incidents 1",
+	"init example.com 192.0.2.10 --out init",
+	"join --print",
 	"keys rotate",
 	"log level",
+	"node add 192.0.2.10 --config missing.yaml",
+	"node remove 192.0.2.10 --config missing.yaml",
+	"node replace 192.0.2.10 192.0.2.11 --config missing.yaml",
 	"ready",
 	"recover",
 	"reload",
 	"return db.example.com",
 	"status",
+	"sync --config missing.yaml",
 	"tokens create alice --zones example.com",
 	"tokens list",
 	"tokens new --name alice --role read",

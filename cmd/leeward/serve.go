@@ -35,7 +35,7 @@ import (
 	"leeward/internal/util"
 )
 
-const defaultConfig = setup.ConfigFile
+const defaultConfig = config.InstalledFile
 
 func serveCommand() *cobra.Command {
 	var file string

@@ -171,12 +171,21 @@ func asSentence(text string) string {
 }
 
 // Known returns a name as its owner knows it, without the final dot. If a domain stays at its DNS hoster, leeward init
-// steers www.leeward.example.com for www.example.com. The CNAME is at the hoster, so only the check shows the relation.
+// steers www.leeward.example.com for www.example.com, and leeward add steers shop.example.org.leeward.example.com for
+// shop.example.org. The CNAME is at the hoster, so only the check shows the relation.
 func Known(name, check string) string {
 	name = strings.TrimSuffix(name, ".")
-	site := strings.Replace(name, ".leeward.", ".", 1)
-	if u, err := url.Parse(check); err == nil && strings.EqualFold(u.Hostname(), site) {
-		return site
+	u, err := url.Parse(check)
+	if err != nil {
+		return name
+	}
+
+	inSameDomain := strings.Replace(name, ".leeward.", ".", 1)
+	inOtherDomain, _, _ := strings.Cut(name, ".leeward.")
+	for _, site := range []string{inSameDomain, inOtherDomain} {
+		if strings.Contains(site, ".") && strings.EqualFold(u.Hostname(), site) {
+			return site
+		}
 	}
 	return name
 }
@@ -188,6 +197,16 @@ func Steered(view *dnsserver.View, known string) string {
 	for i := 1; i < len(labels); i++ {
 		name := strings.Join(slices.Insert(slices.Clone(labels), i, "leeward"), ".")
 		if KnownIn(view, name) != name {
+			return name
+		}
+	}
+
+	if view == nil {
+		return known
+	}
+	for z := range view.Zones.Each() {
+		name := known + ".leeward." + strings.TrimPrefix(z.Origin().Lower().Bare(), "leeward.")
+		if z.Steered() > 0 && KnownIn(view, name) == known {
 			return name
 		}
 	}

@@ -22,7 +22,6 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/rights"
 	"leeward/cmd/leeward/internal/serving/served"
-	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/release"
 	"leeward/zones/lint"
 )
@@ -35,7 +34,7 @@ import (
 //	root            elsewhere, without process.user   nil: it may be a draft
 //	root            any other                         as described
 func AsServer(cfg *config.Config, file string) error {
-	if os.Geteuid() != 0 || file != setup.ConfigFile && !cfg.Process.Named {
+	if os.Geteuid() != 0 || file != config.InstalledFile && !cfg.Process.Named {
 		return nil
 	}
 	server, err := rights.Find(cfg.Process.User, false)
@@ -118,7 +117,7 @@ func MayPing(*config.Config) error {
 // the configuration is the installed one or names the user. Otherwise it runs like this process.
 func ServerMayPing(cfg *config.Config, file string) error {
 	server, _ := rights.Find(cfg.Process.User, false) // the server reports an error when it starts
-	if server == nil || os.Geteuid() != 0 && file != setup.ConfigFile && !cfg.Process.Named {
+	if server == nil || os.Geteuid() != 0 && file != config.InstalledFile && !cfg.Process.Named {
 		return MayPing(cfg)
 	}
 	if server.Root() || server.Current() && probe.MayPing() || rights.RawGranted() || server.MayPing(serviceGroups()) {

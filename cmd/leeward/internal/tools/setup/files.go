@@ -23,27 +23,22 @@ import (
 	"golang.org/x/term"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/node/share"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/internal/util"
 )
 
-// ConfigFile is the configuration of the installed server.
-const ConfigFile = configDirectory + "/" + configName
-
 const (
-	configDirectory = "/etc/leeward"
-	configName      = "leeward.yaml"
-	keyName         = "gossip.key"
+	configName = "leeward.yaml"
+	keyName    = "gossip.key"
 )
 
 // IsConfigDirectory reports whether dir has the configuration of the installed server.
 func IsConfigDirectory(dir string) bool {
 	abs, err := filepath.Abs(dir)
-	return err == nil && abs == configDirectory
+	return err == nil && abs == filepath.Dir(config.InstalledFile)
 }
-
-// Refusal is an error in what the user has asked for. Nothing was changed.
-type Refusal struct{ error }
 
 // file is a file in the directory of the configuration. The names of its fields are part of the secret line.
 type file struct {
@@ -64,8 +59,8 @@ func createAll(dir string, files []file) (err error) {
 		}
 	}
 	if len(existing) > 0 {
-		return Refusal{fmt.Errorf("nothing was written, because init never overwrites a file: %s\n"+
-			"Choose another directory with --out, or use --install", strings.Join(existing, ", "))}
+		return change.Refuse("nothing was written, because init never overwrites a file: %s\n"+
+			"Choose another directory with --out, or use --install", strings.Join(existing, ", "))
 	}
 
 	var made []string
@@ -120,13 +115,6 @@ func (f file) permit(path string) error {
 	return os.Chmod(path, mode)
 }
 
-// hostOnly ends a line of the configuration that other hosts do not get.
-const hostOnly = " # this host only\n"
-
-func withoutHostOnly(text string) string {
-	return regexp.MustCompile(`.*`+hostOnly).ReplaceAllString(text, "")
-}
-
 // readShared returns the configuration in dir, followed by the files there that it names, except zones.
 func readShared(dir string) ([]file, error) {
 	names, files := []string{configName}, []file{}
@@ -167,28 +155,27 @@ func dated(files []file, at time.Time) []file {
 	return append(files, file{Name: "date", Text: at.UTC().Format(time.DateTime)})
 }
 
-// withoutDate returns the files of a line. An old line sets up no host, which would lack later edits, such as DNSSEC.
-func (h Installer) withoutDate(files []file) ([]file, error) {
+// withoutDate returns the files of a line, and whether they are older than a line may be.
+func withoutDate(files []file) (_ []file, isOld bool) {
 	last := len(files) - 1
 	at, err := time.Parse(time.DateTime, files[last].Text)
-	if err != nil || time.Since(at) > lineLife && h.isFree(files[0]) {
-		return nil, Refusal{errors.New("the secret line is older than a day, and may lack later edits. " + printAgain)}
-	}
-	return files[:last], nil
+	return files[:last], err != nil || time.Since(at) > lineLife
 }
 
-// Line returns the secret line with the present files of this host.
-func (h Installer) Line() (string, error) {
-	files, err := readShared(h.Directory)
+// Line returns the secret line with the present files of a host.
+func Line(h change.Host) (string, error) { return Installer{Host: h}.line(time.Now()) }
+
+func (h Installer) line(date time.Time) (string, error) {
+	files, err := readShared(h.directory())
 	if err == nil {
-		_, err = h.load(h.Directory)
+		_, err = h.load(h.directory())
 	}
 	if err != nil {
 		return "", err
 	}
 
-	files[0].Text = withoutHostOnly(files[0].Text)
-	line := pack(dated(files, time.Now()))
+	files[0].Text = share.WithoutHostOnly(files[0].Text)
+	line := pack(dated(files, date))
 	if len(line) >= mostInLine || unpack(line) == nil {
 		return "", errors.New("the files are too large for a line: copy them, and run there: leeward join --copied")
 	}
@@ -197,7 +184,7 @@ func (h Installer) Line() (string, error) {
 
 func pack(files []file) string {
 	var packed bytes.Buffer
-	w := zlib.NewWriter(&packed)
+	w, _ := zlib.NewWriterLevel(&packed, zlib.BestCompression) // the level is valid
 	_ = gob.NewEncoder(w).Encode(files) // a buffer does not fail
 	w.Close()
 	return linePrefix + base64.RawURLEncoding.EncodeToString(packed.Bytes())
@@ -248,7 +235,7 @@ func readLine(in *os.File, prompt io.Writer) ([]file, error) {
 		}
 		text = append(text, c)
 	}
-	return nil, Refusal{errors.New("the secret line is missing, cut or changed. " + printAgain)}
+	return nil, change.Refuse("the secret line is missing, cut or changed. %s", printAgain)
 }
 
 const printAgain = "To get the line, run this on the other host: leeward join --print"

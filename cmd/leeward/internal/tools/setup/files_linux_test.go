@@ -2,6 +2,7 @@ package setup
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"leeward/cmd/leeward/internal/node/share"
+	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/internal/util"
 )
 
@@ -24,7 +27,7 @@ func must(t *testing.T, err error) {
 }
 
 func TestExamplesAreKnown(t *testing.T) {
-	h := Installer{Directory: "../../../../../packaging/etc"}
+	h := Installer{Host: change.Host{File: "../../../../../packaging/etc/leeward.yaml"}}
 	if !h.isExample(configName) || !h.isExample(exampleZone) {
 		t.Error("a file in packaging/etc has changed: add its SHA-256 to isExample")
 	}
@@ -87,19 +90,27 @@ func TestPastedLine(t *testing.T) {
 }
 
 func TestOldLineSetsUpNoHost(t *testing.T) {
-	h, files := Installer{Directory: t.TempDir()}, []file{{configName, "a: b", public}}
-	check := func(age time.Duration, accepted bool) {
-		t.Helper()
-		got, err := h.withoutDate(dated(files, time.Now().Add(-age)))
-		if (err == nil) != accepted || slices.Equal(got, files) != accepted {
-			t.Errorf("%s: %v, %v", age, got, err)
+	line := []file{{configName, "a: gossip.key", public}, {keyName, "key", secret}, {notifyFile, "url", secret}}
+	newer := &share.Settings{Text: "b: [gossip.key, b.key]", Secrets: map[string]string{"b.key": "b"}}
+	withNewer := []file{{configName, newer.Text, public}, {"b.key", "b", secret}, line[1]}
+
+	for name, row := range map[string]struct {
+		age  time.Duration
+		peer share.Answer
+		want []file
+	}{
+		"new line, earlier release": {23 * time.Hour, share.Answer{Err: errors.ErrUnsupported}, line},
+		"old line, earlier release": {25 * time.Hour, share.Answer{Err: errors.ErrUnsupported}, nil},
+		"old line, newer settings":  {25 * time.Hour, share.Answer{Reply: share.Reply{Settings: newer}}, withNewer},
+		"old line, still right":     {25 * time.Hour, share.Answer{Reply: share.Reply{Same: true}}, line},
+		"new line, no longer right": {time.Hour, share.Answer{Reply: share.Reply{Refusal: share.NotShared}}, nil},
+	} {
+		files, isOld := withoutDate(dated(line, time.Now().Add(-row.age)))
+		got, err := newestFiles(files, isOld, []share.Answer{row.peer})
+		if (err == nil) != (row.want != nil) || !slices.Equal(got, row.want) {
+			t.Errorf("%s: %v, %v", name, got, err)
 		}
 	}
-
-	check(23*time.Hour, true)
-	check(25*time.Hour, false)
-	must(t, createAll(h.Directory, files))
-	check(25*time.Hour, true) // a repetition changes nothing
 }
 
 func TestLineHasNamedFiles(t *testing.T) {

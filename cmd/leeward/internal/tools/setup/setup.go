@@ -5,7 +5,9 @@
 //	witnesses.go the outside name servers by which its hosts judge their lines
 //	texts.go     its configuration and zones
 //	files.go     writes files, and packs them into the secret line
-//	install.go   puts them into service on this host, and tests the result
+//	install.go   puts them on this host, for init
+//	join.go      does the same on another host, with the newest settings
+//	service.go   starts the service, and tests the result
 //	steps.go     what the user does next
 package setup
 
@@ -35,12 +37,10 @@ type Plan struct {
 	hosts     []host       // in the order of the failover
 	notify    string       // URL to notify of outages; "": none
 	export    *hoster.Zone // records from --from; nil: none
-	token     string       // for the console; "": an earlier run has printed it
+	token     string       // for the console
 	tokenHash string
 	key       string // text of the gossip key's file
 	witnesses []witness
-	repeated  bool // an earlier run has installed the files, and chosen the witnesses
-	asIn05    bool // release 0.5 has installed the files, so they lack the later settings
 }
 
 // keepsHoster reports whether Leeward gets only one name, while the domain stays at its DNS hoster.
@@ -90,6 +90,12 @@ func (h host) addresses() []netip.Addr {
 	return util.Filter([]netip.Addr{h.v4, h.v6}, netip.Addr.IsValid)
 }
 
+// word returns the host as init takes it.
+func (h host) word() string {
+	all := util.Filter([]netip.Addr{h.v4, h.v6, h.local}, netip.Addr.IsValid)
+	return strings.Join(util.Map(all, netip.Addr.String), ",")
+}
+
 func (h host) hasV4() bool { return h.v4.IsValid() }
 func (h host) hasV6() bool { return h.v6.IsValid() }
 
@@ -102,7 +108,7 @@ const mostHosts = 13
 // Parse parses the arguments of init. domain is the value of --domain.
 func Parse(name, domain string, hosts []string) (s Plan, err error) {
 	s.https = strings.HasPrefix(strings.ToLower(name), "https://")
-	if s.name, err = parseDomain(name); err != nil {
+	if s.name, err = ParseDomain(name); err != nil {
 		return s, err
 	}
 	if s.domain, err = domainOf(s.name, domain); err != nil {
@@ -162,7 +168,7 @@ func domainOf(name, given string) (string, error) {
 		return name, nil // it is a public suffix itself
 	}
 
-	domain, err := parseDomain(given)
+	domain, err := ParseDomain(given)
 	if err != nil || !strings.HasSuffix("."+name, "."+domain) {
 		return "", fmt.Errorf("--domain must be %s or a domain above it, not %q", name, util.Cut(given))
 	}
@@ -174,8 +180,8 @@ const (
 	longestDomain = longestName - len("_steer.www.") // leaves room for the longest name that the zone has
 )
 
-// parseDomain accepts a domain in any case, in Unicode, and as the URL of its home page.
-func parseDomain(word string) (string, error) {
+// ParseDomain accepts a domain in any case, in Unicode, and as the URL of its home page.
+func ParseDomain(word string) (string, error) {
 	text := strings.ToLower(word)
 	for _, scheme := range []string{"http://", "https://"} {
 		text = strings.TrimPrefix(text, scheme)
@@ -242,6 +248,12 @@ func parseHost(word string) (h host, err error) {
 	return h, nil
 }
 
+// ParseServer parses the addresses of one server, as init takes them. The result has no name.
+func ParseServer(word string) (config.ListedNode, error) {
+	h, err := parseHost(word)
+	return config.ListedNode{Addresses: h.addresses(), Local: h.local}, err
+}
+
 // isInternal reports whether the Internet cannot reach an address. 100.64.0.0/10 is for the NAT of providers.
 func isInternal(a netip.Addr) bool {
 	return a.IsPrivate() || a.IsLoopback() || netip.MustParsePrefix("100.64.0.0/10").Contains(a)
@@ -270,8 +282,8 @@ func (s Plan) addresses() (list []netip.Addr) {
 func (s Plan) Warnings() (list []string) {
 	if !s.keepsHoster() && s.export == nil {
 		list = append(list, fmt.Sprintf("the zone has no mail records. If %s is in use, its mail stops when you change "+
-			"the name servers. Add them to the zone file. Or start over, and give the export of your DNS hoster "+
-			"with --from, or keep the hoster: leeward init www.%[1]s", s.name))
+			"the name servers. Add them to the zone file, as init does for an export with --from. "+
+			"Or keep the hoster: leeward init www.%[1]s", s.name))
 	}
 
 	if internal := util.Filter(s.addresses(), isInternal); len(internal) > 0 {

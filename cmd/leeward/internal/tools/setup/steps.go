@@ -9,20 +9,22 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/internal/util"
 )
 
-// Write creates the files in dir, and prints what to do with them. own has the addresses of this host.
-func (s Plan) Write(out io.Writer, dir string, own []netip.Addr) error {
-	files := s.primaryFiles(true)
+// Write creates the files in dir, and prints what to do with them.
+func (s Plan) Write(h change.Host, dir string) error {
+	out, files := h.Out, s.primaryFiles(true)
 	if err := createAll(dir, files); err != nil {
 		return err
 	}
-	printWritten(out, dir, files)
+	reportWritten(h, dir, files)
 	s.printNotes(out)
+	h.Result.Token = s.token
 
-	s.printCopy(out, dir, own)
-	fmt.Fprintf(out, "2. %s\n3. On each server, the primary first, run as root: leeward join --copied\n", firewall)
+	s.printCopy(out, dir, h.Addresses)
+	fmt.Fprintf(out, "2. %s\n3. On each server, in any order, run as root: leeward join --copied\n", firewall)
 	if len(s.hosts) > 1 {
 		fmt.Fprintf(out, "   A server is up if it answers %s with a page.\n", s.checkURL())
 	}
@@ -49,27 +51,34 @@ const (
 	firewall = "Open port 53 for all, port 7946 for these servers: UDP, TCP, IPv4 and IPv6."
 )
 
-func printWritten(out io.Writer, dir string, files []file) {
+func reportWritten(h change.Host, dir string, files []file) {
+	h.Result.Changed = true
+	for _, f := range files {
+		h.Result.Files = append(h.Result.Files, filepath.Join(dir, f.Name))
+	}
+
 	names := util.Map(files, func(f file) string { return f.Name })
 	list := strings.Join(names, " ") // with commas, those of init would need two lines
 	if len(names) > 6 {
 		list = util.FirstFew(names, 6, ", ")
 	}
-	fmt.Fprintf(out, "wrote %s in %s\n", list, dir)
+	h.Printf("wrote %s in %s\n", list, dir)
+}
+
+func (s Plan) printChanges(out io.Writer) {
+	if s.export != nil {
+		for _, c := range s.export.Changes {
+			fmt.Fprintln(out, c)
+		}
+	}
 }
 
 func (s Plan) printNotes(out io.Writer) {
-	if s.export != nil {
-		for _, change := range s.export.Changes {
-			fmt.Fprintln(out, change)
-		}
-	}
+	s.printChanges(out)
 	if len(s.hosts) > 1 {
 		fmt.Fprint(out, s.witnessNote())
 	}
-	if s.token != "" {
-		fmt.Fprintf(out, "Console token, shown once: %s\n", s.token)
-	}
+	fmt.Fprintf(out, "Console token, shown once: %s\n", s.token)
 	if s.notify == "" {
 		fmt.Fprintln(out, "Without --notify, nobody learns of a failover: docs/reference/notifications.md")
 	}
@@ -91,7 +100,7 @@ func (s Plan) printCopy(out io.Writer, dir string, own []netip.Addr) {
 			fmt.Fprintf(out, "     cp -pr %s /etc/leeward/\n", files)
 		default:
 			fmt.Fprintf(out, "     scp -pr %s %s\n",
-				files, shellWord("root@"+bracketed(h.addresses()[0])+":/etc/leeward/"))
+				files, shellWord("root@"+Bracketed(h.addresses()[0])+":/etc/leeward/"))
 		}
 	}
 }

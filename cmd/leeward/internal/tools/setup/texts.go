@@ -3,10 +3,10 @@ package setup
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"leeward/cmd/leeward/internal/state"
+	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/internal/util"
 )
 
@@ -48,12 +48,13 @@ cluster:
   first_token_sha256: "%s"
   # Changes in the console need more than half of these hosts.
   voters: [%s]
+  share_settings: true # for leeward sync
 `, s.tokenHash, hostNames(s.voters()))
 	if !s.all(host.hasV4) || s.all(host.hasV6) { // with both families, the nodes hear each other if one fails
 		b.WriteString("  listen: \"[::]:7946\"\n")
 	}
 
-	b.WriteString("  # Each host finds its entry by its own address. Behind NAT, add that address to the entry, as in local: 10.0.0.5.\n")
+	b.WriteString("  # Each host finds its entry by its own address. To change them: leeward node\n")
 	b.WriteString("  nodes:\n")
 	for _, h := range s.hosts {
 		quoted := util.Map(h.addresses(), func(a netip.Addr) string { return `"` + a.String() + `"` })
@@ -66,16 +67,20 @@ cluster:
 
 	b.WriteString(s.witnessKeys())
 	if s.notify != "" {
-		keys := ""
-		if strings.HasPrefix(s.notify, "https://hooks.slack.com/") {
-			keys = ", format: slack"
-		}
-		if !s.asIn05 {
-			keys += ", delay: 20s"
-		}
-		fmt.Fprintf(&b, "\nincidents:\n  webhooks:\n    - {url_file: %s%s}\n", notifyFile, keys)
+		fmt.Fprintf(&b, "\nincidents:\n  webhooks:\n    - %s\n", s.webhook())
 	}
 	return b.String()
+}
+
+func (s Plan) notifiesSlack() bool { return strings.HasPrefix(s.notify, "https://hooks.slack.com/") }
+
+// webhook returns the entry of incidents.webhooks.
+func (s Plan) webhook() string {
+	format := ""
+	if s.notifiesSlack() {
+		format = ", format: slack"
+	}
+	return fmt.Sprintf("{url_file: %s%s, delay: 20s}", notifyFile, format)
 }
 
 func hostNames(hosts []host) string {
@@ -166,24 +171,32 @@ func (s Plan) writeSite(z *zoneText, owner string) {
 	if !s.https {
 		z.WriteString("; When all servers have a certificate, change http to https: this notices more faults.\n")
 	}
-	z.record("_steer."+owner, "", "TXT", quoteTXT(fmt.Sprintf("v=steer1; check=%s; policy=failover; order=%s",
-		s.checkURL()+s.checkSettings(), strings.Join(util.Map(s.hosts, host.server), ","))))
+	order := strings.Join(util.Map(s.hosts, host.server), ",")
+	z.record("_steer."+owner, "", "TXT", edit.QuoteTXT(Policy(s.checkURL()+CheckSettings, order)))
+}
+
+// CheckSettings follow the URL of a site's check. docs/guides/checks.md has the reasons.
+const CheckSettings = "; interval=5s; timeout=8s; redirects=follow"
+
+// Policy returns the text of a site's policy.
+func Policy(check, order string) string {
+	return fmt.Sprintf("v=steer1; check=%s; policy=failover; order=%s", check, order)
 }
 
 // siteTTL returns the TTL of the site's records. Without a failover, a short one gains nothing.
 func (s Plan) siteTTL() string {
-	if s.asIn05 || len(s.hosts) == 1 {
+	if len(s.hosts) == 1 {
 		return "30"
 	}
 	return "10"
 }
 
-// checkSettings returns what follows the URL of the check. docs/guides/checks.md has the reasons.
-func (s Plan) checkSettings() string {
-	if s.asIn05 {
-		return ""
+// steeredName returns the name with the policy, in the first zone.
+func (s Plan) steeredName() string {
+	if s.keepsHoster() {
+		return s.target() + "."
 	}
-	return "; interval=5s; timeout=8s; redirects=follow"
+	return "www." + s.name + "."
 }
 
 func (s Plan) checkURL() string {
@@ -197,20 +210,11 @@ func (s Plan) checkURL() string {
 	return scheme + "www." + s.name + "/"
 }
 
-// quoteTXT returns a text as the strings of a TXT record, each of which has at most 255 octets.
-func quoteTXT(text string) string {
-	var parts []string
-	for part := range slices.Chunk([]byte(text), 255) {
-		parts = append(parts, `"`+string(part)+`"`)
-	}
-	return strings.Join(parts, " ")
-}
-
 // server returns the entry of a host in order=.
-func (h host) server() string { return strings.Join(util.Map(h.addresses(), bracketed), "+") }
+func (h host) server() string { return strings.Join(util.Map(h.addresses(), Bracketed), "+") }
 
-// bracketed returns an address, in brackets if it is IPv6.
-func bracketed(a netip.Addr) string {
+// Bracketed returns an address, in brackets if it is IPv6.
+func Bracketed(a netip.Addr) string {
 	if a.Is6() {
 		return "[" + a.String() + "]"
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/cmd/leeward/internal/config"
 	"leeward/internal/util"
 )
 
@@ -213,11 +213,11 @@ func (s Plan) witnessKeys() string {
 	return text
 }
 
-// witnessesIn returns the witnesses that witnessKeys has written into a configuration.
-func witnessesIn(text string) (list []witness) {
-	for _, m := range regexp.MustCompile(`- \{address: "(.+)", zone: "(.+)"\}`).FindAllStringSubmatch(text, -1) {
-		if a, err := netip.ParseAddr(m[1]); err == nil {
-			list = append(list, witness{addr: a, zone: m[2]})
+// witnessesOf returns the name servers among the witnesses of a configuration.
+func witnessesOf(cfg *config.Config) (list []witness) {
+	for _, w := range cfg.Steering.Witnesses {
+		if w.Zone != "" {
+			list = append(list, witness{addr: w.Address.Addr(), zone: w.Zone})
 		}
 	}
 	return list
@@ -226,9 +226,6 @@ func witnessesIn(text string) (list []witness) {
 // witnessNote says which witnesses were chosen, and how to add those that are missing.
 func (s Plan) witnessNote() string {
 	const advice = "Add two to steering.witnesses: docs/guides/network.md\n"
-	if len(s.witnesses) == 0 && s.repeated {
-		return "The installed files have no witness, and a repeated init does not look for any.\n" + advice
-	}
 	if len(s.witnesses) == 0 {
 		return "No witness was found. " + advice
 	}

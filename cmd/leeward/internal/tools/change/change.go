@@ -1,0 +1,306 @@
+// Package change edits the files and zones of a node on this host: it shows a plan, checks it, writes it, and puts it
+// into service. If a step fails, it restores what was there.
+//
+//	change.go  the steps
+//	file.go    a file, and a copy of the file system on which to try it
+//	zone.go    a zone, in its file or in the API
+package change
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/tools/check"
+	"leeward/internal/util"
+)
+
+// Refusal is an error in what the user has asked for. Nothing was changed.
+type Refusal struct{ error }
+
+// Refuse returns a Refusal, in the manner of fmt.Errorf.
+func Refuse(format string, args ...any) error { return Refusal{fmt.Errorf(format, args...)} }
+
+// Host is the host on which a command runs.
+type Host struct {
+	File      string                                    // of the configuration; an absolute path
+	Load      func(file string) (*config.Config, error) // reads a configuration as the server would
+	Addresses []netip.Addr
+	Out       io.Writer
+	Result    *api.SetupResult
+}
+
+// Printf writes to the user.
+func (h Host) Printf(format string, args ...any) {
+	fmt.Fprint(h.Out, util.Printable(fmt.Sprintf(format, args...), "\n\t"))
+}
+
+// Has reports whether this host has an address.
+func (h Host) Has(a netip.Addr) bool { return slices.Contains(h.Addresses, a) }
+
+// Server returns a client of the node with a configuration.
+func Server(cfg *config.Config) *admin.Client {
+	return admin.AtSocket(cfg.Admin.Socket).Of(cfg.Node.Name)
+}
+
+// Plan is what a command wants to change.
+type Plan struct {
+	Config   *config.Config // before the change
+	Settings []File         // the configuration, if it changes, and its secret files
+	Zones    []ZoneEdit
+
+	// Review may refuse the configuration that the plan would give. It may be nil.
+	Review func(*config.Config) error
+}
+
+// files returns the files that change, in the order in which to write them. The configuration is last, so that it names
+// no missing file, and so that a command that was killed finds its work unfinished.
+func (p Plan) files() (list []File) {
+	for _, z := range p.Zones {
+		list = append(list, z.files...)
+	}
+	list = append(list, util.Filter(p.Settings, func(f File) bool { return f.Path != p.Config.Source.File })...)
+	list = append(list, util.Filter(p.Settings, func(f File) bool { return f.Path == p.Config.Source.File })...)
+	return util.Filter(list, File.Changes)
+}
+
+func (p Plan) changesSettings() bool { return slices.ContainsFunc(p.Settings, File.Changes) }
+
+// IsEmpty reports whether the plan changes nothing.
+func (p Plan) IsEmpty() bool { return len(p.Zones) == 0 && !p.changesSettings() }
+
+// Commit carries out a plan.
+func (h Host) Commit(p Plan) error {
+	if p.IsEmpty() {
+		return nil
+	}
+	for _, z := range p.Zones {
+		h.Printf("%s", z.patchDiff())
+	}
+	for _, f := range p.files() {
+		h.Printf("%s", f.diff())
+	}
+	if err := h.check(p); err != nil {
+		return Refuse("nothing was changed: %w", err)
+	}
+
+	// Once the first file is written, only the end or the way back leaves them consistent.
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	defer signal.Stop(signals)
+
+	undo, err := h.write(p)
+	if err == nil {
+		err = h.apply(p)
+	}
+	if err != nil {
+		return h.restore(p, undo, err)
+	}
+
+	h.Result.Changed = true
+	h.Result.Files = append(h.Result.Files, util.Map(p.files(), func(f File) string { return f.Path })...)
+	return nil
+}
+
+// check loads the configuration and the edited zones from a copy.
+func (h Host) check(p Plan) error {
+	files := slices.Clone(p.Settings)
+	for _, z := range p.Zones {
+		files = append(files, z.files...)
+	}
+	if !slices.ContainsFunc(files, func(f File) bool { return f.Path == h.File }) {
+		files = append(files, File{Path: h.File, Text: string(p.Config.Source.Text)})
+	}
+
+	root, err := os.MkdirTemp("", "leeward")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(root)
+
+	err = mirror(root, files)
+	if err == nil {
+		err = h.checkCopy(p, root)
+	}
+	if err != nil {
+		return errors.New(strings.ReplaceAll(err.Error(), root, ""))
+	}
+	return nil
+}
+
+func (h Host) checkCopy(p Plan, root string) error {
+	cfg, err := h.Load(root + h.File)
+	if err == nil && p.changesSettings() {
+		_, err = check.All(cfg)
+	}
+	if err != nil {
+		return err
+	}
+
+	checker, err := check.CheckerOf(cfg)
+	for _, z := range p.Zones {
+		if err == nil {
+			err = z.check(checker, root)
+		}
+	}
+	if err == nil && slices.ContainsFunc(p.Zones, ZoneEdit.hasPatch) {
+		err = checkMajority(p.Config)
+	}
+	if err == nil && p.Review != nil {
+		err = p.Review(cfg)
+	}
+	return err
+}
+
+func checkMajority(cfg *config.Config) error {
+	status, err := Server(cfg).Status()
+	if err == nil && status.Dynamic != nil && !status.Dynamic.Majority {
+		return errors.New("zones in the API need the voting nodes. Start them or, if they are lost, first run: leeward recover")
+	}
+	return err
+}
+
+// errUnsure means that the server may have stored a change that it has not confirmed.
+var errUnsure = errors.New("the change may have taken effect in this zone: repeat the command")
+
+// write changes the zones in the API first, because that fails most easily. It returns how to undo each step.
+func (h Host) write(p Plan) (undo []func() error, err error) {
+	server := Server(p.Config)
+	for _, z := range util.Filter(p.Zones, ZoneEdit.hasPatch) {
+		if err := z.send(server, z.patch); errors.As(err, new(*admin.BadRequest)) {
+			return undo, err
+		} else if err != nil {
+			return undo, errors.Join(err, errUnsure)
+		}
+		undo = append(undo, func() error { return z.send(server, z.inverse) })
+	}
+
+	for _, f := range p.files() {
+		if err := f.write(p.Config); err != nil {
+			return undo, err
+		}
+		undo = append(undo, f.restore)
+	}
+	return undo, nil
+}
+
+func (h Host) restore(p Plan, undo []func() error, cause error) error {
+	var err error
+	for _, step := range slices.Backward(undo) {
+		err = errors.Join(err, step())
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nThe change is made only in part, because it cannot be undone: %w", cause, err)
+	}
+
+	if len(undo) > 0 {
+		h.Out = io.Discard
+		if err := h.apply(p); err != nil {
+			return fmt.Errorf("%w\nThe files are as before, but the server has not loaded them: see leeward status", cause)
+		}
+	}
+	if errors.Is(cause, errUnsure) {
+		return cause
+	}
+	return fmt.Errorf("nothing was changed: %w", cause)
+}
+
+// apply lets the server load the files of a plan.
+func (h Host) apply(p Plan) error {
+	inFiles := util.Filter(p.Zones, func(z ZoneEdit) bool { return len(z.files) > 0 })
+	edited := util.Map(inFiles, func(z ZoneEdit) string { return z.origin.String() })
+	if len(edited) == 0 && !p.changesSettings() {
+		return nil
+	}
+
+	next, err := h.Load(h.File)
+	if err != nil {
+		return err
+	}
+
+	// No reload comes first: if the process failed, the node would take the way back for a newer edit.
+	if len(settings.NeedRestart(p.Config, next)) > 0 {
+		err = newProcess(p.Config)
+	}
+
+	// A reload of all zones would drop those whose files are missing. One that names zones ends their wait.
+	request := api.ReloadRequest{ConfigToo: p.changesSettings()}
+	editsWait := p.Config.Canary.Node != "" || p.Config.Zones.Delay > 0
+	if !editsWait && !slices.ContainsFunc(inFiles, ZoneEdit.isNew) {
+		request.Zones = edited
+	}
+	if err == nil {
+		err = reload(next, request, edited)
+	}
+
+	if IsStopped(err) {
+		h.Printf("The server is not running. It will use these files at its next start.\n")
+		return nil
+	}
+	if err == nil && editsWait {
+		h.Printf("The edit may wait for the canary or for zones.delay: see leeward status.\n")
+	}
+	return err
+}
+
+// reload returns an error if the server refuses the configuration, or one of some zones.
+func reload(cfg *config.Config, request api.ReloadRequest, origins []string) error {
+	result, err := Server(cfg).Reload(request)
+	for _, z := range result.Zones {
+		if slices.Contains(origins, z.Origin) {
+			result.Error = cmp.Or(result.Error, z.Error)
+		}
+	}
+	if result.Error != "" {
+		return errors.New(result.Error)
+	}
+	return err
+}
+
+// newProcess replaces the server's process. Unlike a restart, this loses no query.
+func newProcess(cfg *config.Config) error {
+	if _, err := Server(cfg).Upgrade(api.UpgradeRequest{Timeout: "10m"}); err != nil {
+		return fmt.Errorf("the new settings need a new process: %w", err)
+	}
+	return nil
+}
+
+// CatchUp puts the configuration into service if the server runs with an earlier one.
+func (h Host) CatchUp(cfg *config.Config) error {
+	steps := []func() error{
+		func() error { return reload(cfg, api.ReloadRequest{ConfigToo: true}, nil) },
+		func() error { return newProcess(cfg) },
+	}
+	for _, step := range steps {
+		status, err := Server(cfg).BriefStatus()
+		if IsStopped(err) {
+			return nil
+		}
+		if err != nil || !status.ConfigOutdated {
+			return err
+		}
+
+		if err := step(); err != nil {
+			return err
+		}
+		h.Result.Changed = true
+	}
+	return nil
+}
+
+// IsStopped reports whether an error means that no server runs.
+func IsStopped(err error) bool {
+	silent, ok := errors.AsType[*admin.NoServer](err)
+	return ok && (errors.Is(silent, syscall.ENOENT) || errors.Is(silent, syscall.ECONNREFUSED))
+}

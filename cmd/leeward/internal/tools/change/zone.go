@@ -1,0 +1,237 @@
+package change
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/admin/pdnsapi"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/tools/check"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/internal/util"
+	"leeward/zones"
+)
+
+// Zone is a zone as the node on this host serves it.
+type Zone struct {
+	api.Zone
+	Records []edit.Record
+
+	server *admin.Client
+	rrsets []pdnsapi.RRset
+}
+
+// Zones returns the zones that a node serves, and whose name contains a text.
+func Zones(server *admin.Client, match string) (list []*Zone, err error) {
+	served, err := server.Zones(match)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, s := range util.Filter(served, func(z api.Zone) bool { return z.Records > 0 }) {
+		var details pdnsapi.Details
+		if err := server.Do("GET", zonePath(s.Origin), nil, &details); err != nil {
+			return nil, fmt.Errorf("cannot read zone %s: %w", s.Origin, err)
+		}
+
+		z := &Zone{Zone: s, server: server, rrsets: details.RRsets}
+		for _, set := range z.rrsets {
+			for _, r := range util.Filter(set.Records, func(r pdnsapi.Record) bool { return !r.Disabled }) {
+				z.Records = append(z.Records, recordOf(set, r))
+			}
+		}
+		list = append(list, z)
+	}
+	return list, nil
+}
+
+func zonePath(origin string) string { return pdnsapi.ServerPath + "/zones/" + url.PathEscape(origin) }
+
+func recordOf(set pdnsapi.RRset, r pdnsapi.Record) edit.Record {
+	rr, err := dns.NewRR(fmt.Sprintf("%s %s IN %s %s", set.Name, set.TTL, set.Type, r.Content))
+	if err == nil && rr != nil {
+		return edit.RecordOf(rr)
+	}
+	rrtype, _ := zones.ParseType(set.Type) // such as ALIAS
+	return edit.Record{Name: strings.ToLower(set.Name), Type: rrtype, Data: strings.ToLower(r.Content)}
+}
+
+// Name returns the name of the zone for messages.
+func (z *Zone) Name() string { return strings.TrimSuffix(z.Origin, ".") }
+
+// IsHere reports whether this host can edit the zone: its home is the API, or a file on this host.
+func (z *Zone) IsHere() bool { return z.Source == "file" || z.Source == "api" }
+
+// ZoneEdit is a change of a zone, ready to be written.
+type ZoneEdit struct {
+	origin zones.Name
+
+	path     string // of the zone file; "": no file changes
+	files    []File
+	expected []edit.Record // in the files afterwards; nil: the zone is new
+
+	patch, inverse []pdnsapi.RRset
+}
+
+// NewZone returns the edit that creates a zone file.
+func NewZone(origin zones.Name, path, text string) ZoneEdit {
+	return ZoneEdit{origin: origin, path: path, files: []File{{Path: path, Text: text}}}
+}
+
+// Edit prepares some changes. A record changes where it is, in the file or in the API. A new one goes to the zone's
+// home, and in a file below a comment.
+func (z *Zone) Edit(changes []edit.Change, comment string) (e ZoneEdit, err error) {
+	if e.origin, err = zones.ParseName(z.Origin); err != nil {
+		return e, err
+	}
+	if z.Source == "file" {
+		if changes, err = z.editFile(&e, changes, comment); err != nil {
+			return e, Refuse("nothing was changed: %w", err)
+		}
+	}
+
+	for _, c := range changes {
+		z.addToPatch(&e, c)
+	}
+	return e, nil
+}
+
+// editFile prepares the changes of the file, and returns those of dynamic records.
+func (z *Zone) editFile(e *ZoneEdit, changes []edit.Change, comment string) (dynamic []edit.Change, err error) {
+	path, err := filepath.Abs(z.File)
+	if err != nil {
+		return nil, err
+	}
+	file, err := edit.ReadZone(e.origin, path)
+	if err != nil {
+		return nil, fmt.Errorf("%w\nCorrect this, and repeat the command", err)
+	}
+
+	var inFile []edit.Change
+	for _, c := range changes {
+		isFrom := func(r edit.Record) bool { r.TTL = c.From.TTL; return r == c.From } // an RRset is served with one TTL
+		if at := slices.IndexFunc(file.Records, isFrom); at >= 0 {
+			c.From = file.Records[at]
+		} else if c.From != (edit.Record{}) {
+			dynamic = append(dynamic, c)
+			continue
+		}
+		inFile = append(inFile, c)
+	}
+
+	// An edit would also put into service what was held or rolled back.
+	waiting, err := z.server.ZoneDiff(z.Origin)
+	if err == nil && !waiting.Same() {
+		err = fmt.Errorf("%s has edits that are not in service. See them with: leeward zone diff %s", path, z.Name())
+	}
+	if err != nil || len(inFile) == 0 {
+		return dynamic, err
+	}
+
+	texts, err := file.Edit(inFile, comment)
+	if err != nil {
+		return nil, fmt.Errorf("%w: edit it by hand", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		f, err := ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		f.Text = texts[name]
+		e.files = append(e.files, f)
+	}
+	e.path, e.expected = path, edit.Apply(file.Records, inFile)
+	return dynamic, nil
+}
+
+// addToPatch changes a record of an RRset. The others stay, including those that are disabled.
+func (z *Zone) addToPatch(e *ZoneEdit, c edit.Change) {
+	r := cmp.Or(c.From, c.To)
+	isOwn := func(set pdnsapi.RRset) bool {
+		return strings.EqualFold(set.Name, r.Name) && set.Type == zones.TypeName(r.Type)
+	}
+	if !slices.ContainsFunc(e.patch, isOwn) {
+		set := pdnsapi.RRset{Name: r.Name, Type: zones.TypeName(r.Type), TTL: json.Number(fmt.Sprint(r.TTL))}
+		if at := slices.IndexFunc(z.rrsets, isOwn); at >= 0 {
+			set = z.rrsets[at]
+		}
+		set.ChangeType, set.Records = "REPLACE", util.NotNil(set.Records)
+		e.patch, e.inverse = append(e.patch, set), append(e.inverse, set)
+	}
+
+	set := &e.patch[slices.IndexFunc(e.patch, isOwn)]
+	isReplaced := func(old pdnsapi.Record) bool {
+		return slices.Contains([]edit.Record{c.From, c.To}, recordOf(*set, old))
+	}
+	set.Records = slices.DeleteFunc(slices.Clone(set.Records), isReplaced)
+	if c.To != (edit.Record{}) {
+		set.Records = append(set.Records, pdnsapi.Record{Content: c.To.Content()})
+	}
+}
+
+func (e ZoneEdit) isNew() bool    { return e.path != "" && e.expected == nil }
+func (e ZoneEdit) hasPatch() bool { return len(e.patch) > 0 }
+
+func (e ZoneEdit) patchDiff() string {
+	if !e.hasPatch() {
+		return ""
+	}
+
+	text := fmt.Sprintf("+++ zone %s, through the API\n", e.origin.Bare())
+	list := func(sign string, set, without pdnsapi.RRset) {
+		for _, r := range set.Records {
+			if !slices.Contains(without.Records, r) {
+				text += fmt.Sprintf("%s%s %s IN %s %s\n", sign, set.Name, set.TTL, set.Type, r.Content)
+			}
+		}
+	}
+	for i := range e.patch {
+		list("-", e.inverse[i], e.patch[i])
+		list("+", e.patch[i], e.inverse[i])
+	}
+	return text
+}
+
+func (e ZoneEdit) send(server *admin.Client, rrsets []pdnsapi.RRset) error {
+	if err := server.Do("PATCH", zonePath(e.origin.String()), pdnsapi.Patch{RRsets: rrsets}, nil); err != nil {
+		return fmt.Errorf("zone %s: %w", e.origin.Bare(), err)
+	}
+	return nil
+}
+
+// check parses the copy of the edited file. It must have exactly the records that the changes should give.
+func (e ZoneEdit) check(checker check.Checker, root string) error {
+	if e.path == "" {
+		return nil
+	}
+	if result := checker(e.origin, root+e.path); result.Error != "" {
+		return errors.New(result.Error)
+	}
+	file, err := edit.ReadZone(e.origin, root+e.path)
+	if err != nil || e.isNew() {
+		return err
+	}
+
+	if !maps.Equal(setOf(file.Records), setOf(e.expected)) {
+		return fmt.Errorf("the layout of %s would let other records change, too: edit it by hand", e.path)
+	}
+	return nil
+}
+
+func setOf(records []edit.Record) map[edit.Record]bool {
+	set := map[edit.Record]bool{}
+	for _, r := range records {
+		set[r] = true
+	}
+	return set
+}

@@ -1,0 +1,53 @@
+package edit
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"leeward/zones"
+)
+
+func TestZoneFile(t *testing.T) {
+	const head = "$TTL 60\n@ SOA ns host ( 7 ; serial 7\n 7 7 7 7 )\n@ NS ns\n"
+	a := func(name, address string) Record { return Record{name + ".example.com.", dns.TypeA, 60, address} }
+	txt := func(text string) Record { return Record{"t.example.com.", dns.TypeTXT, 60, text} }
+	long := strings.Repeat("x", 255)
+
+	for _, row := range []struct {
+		text   string
+		change Change
+		want   string // "": an error
+	}{
+		{"w A 192.0.2.1 ; was 192.0.2.1\n", Change{a("w", "192.0.2.1"), a("w", "192.0.2.2")}, "w A 192.0.2.2 ; was 192.0.2.1\n"},
+		{"W\tin\ta\t192.0.2.1 ; x\nv A 192.0.2.3", Change{To: a("w", "192.0.2.2")},
+			"W\tin\ta\t192.0.2.1 ; x\nW\tin\ta\t192.0.2.2\nv A 192.0.2.3\n"},
+		{"w  A 192.0.2.1 ; old\n   A 192.0.2.2\n", Change{From: a("w", "192.0.2.1")}, "; old\nw  A 192.0.2.2\n"},
+		{"w A 192.0.2.1\n\tA 192.0.2.2\n", Change{From: a("w", "192.0.2.1")}, "w\tA 192.0.2.2\n"},
+		{"", Change{To: a("w", "192.0.2.2")}, "\n; New.\nw          60 IN A     192.0.2.2\n"},
+		{"$ORIGIN b.example.com.\n", Change{To: a("w", "192.0.2.2")},
+			"$ORIGIN b.example.com.\n\n; New.\nw.example.com. 60 IN A     192.0.2.2\n"},
+		{"t TXT ( \"a; \" ; 1\n \"b; \" ; 2\n c )\n", Change{txt("a; b; c"), txt("a; x; c")}, "t TXT ( \"a; \" ; 1\n \"x; \" ; 2\n c )\n"},
+		{"t TXT \"a\" \"b\"\n", Change{txt("ab"), txt("a")}, "t TXT \"a\" \n"},
+		{"t TXT a\n", Change{txt("a"), txt(long + "y")}, "t TXT \"" + long + "\" \"y\"\n"},
+		{"$GENERATE 1-2 w$ A 192.0.2.$\n", Change{From: a("w1", "192.0.2.1")}, ""},
+	} {
+		path := filepath.Join(t.TempDir(), "zone")
+		if err := os.WriteFile(path, []byte(head+row.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		z, err := ReadZone(zones.HostName("example.com"), path)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		texts, err := z.Edit([]Change{row.change}, "New.")
+		want := strings.Replace(head, "( 7", "( 8", 1) + row.want
+		if (row.want == "") != (err != nil) || (err == nil && texts[path] != want) {
+			t.Errorf("%q: got %q, %v, want %q", row.text, texts[path], err, want)
+		}
+	}
+}

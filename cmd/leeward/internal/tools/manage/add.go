@@ -1,0 +1,338 @@
+package manage
+
+import (
+	"context"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+	"golang.org/x/net/publicsuffix"
+
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/release"
+	"leeward/internal/util"
+	"leeward/zones"
+)
+
+// The TTLs of new records, as leeward init writes them.
+const (
+	siteTTL  = 10
+	otherTTL = 3600
+)
+
+// site is a web site that should fail over.
+type site struct {
+	name      string // as visitors know it, without the final dot
+	url       string // to check
+	hasScheme bool   // the user has given a URL, and not only a name
+}
+
+// parseSite accepts a URL, or a name. A name alone is checked over HTTP, as by leeward init.
+func parseSite(text string) (s site, err error) {
+	if s.hasScheme = strings.Contains(text, "://"); !s.hasScheme {
+		text = "http://" + text
+	}
+	u, err := url.Parse(text)
+	if err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) {
+		return s, change.Refuse("%q is not the URL of a web site (example: https://shop.example.com)", util.Cut(text))
+	}
+	if u.User != nil {
+		return s, change.Refuse("a zone is public, so the URL must not have a password. See named checks in docs/guides/checks.md")
+	}
+	if _, err := netip.ParseAddr(u.Hostname()); err == nil {
+		return s, change.Refuse("%s is an address: give the name of a site. To add a server: leeward node add %[1]s", u.Hostname())
+	}
+	if s.name, err = setup.ParseDomain(u.Hostname()); err != nil {
+		return s, change.Refuse("%w", err)
+	}
+
+	u.Host = strings.TrimSuffix(s.name+":"+u.Port(), ":")
+	u.Fragment = ""
+	if u.Path == "" {
+		u.Path = "/"
+	}
+	s.url = strings.NewReplacer(`"`, "%22", `\`, "%5C", " ", "%20", ";", "%3B").Replace(u.String())
+	return s, nil
+}
+
+// Add gives a site the failover that the others have. For a site that has it, Add changes the URL of the check.
+func Add(ctx context.Context, h change.Host, text string) error {
+	s, err := parseSite(text)
+	if err != nil {
+		return err
+	}
+	n, err := open(h)
+	if err != nil {
+		return err
+	}
+
+	model, err := n.model(s)
+	if err != nil {
+		return err
+	}
+	z, name, err := n.placeOf(s, model.zone)
+	if err != nil {
+		return err
+	}
+	changes, p, err := n.siteChanges(z, name, s, model)
+	if err != nil {
+		return err
+	}
+
+	if len(changes) == 0 {
+		n.Printf("Leeward has %s already: nothing was changed.\n", s.name)
+	} else if err := n.addSite(ctx, z, s, p, changes); err != nil {
+		return err
+	}
+	if name != s.name+"." {
+		n.Printf(hosterRecord, s.name, name, z.Name())
+	}
+	return nil
+}
+
+const hosterRecord = `At the DNS hoster of %[1]s, add this record, or change the name's record into it. Do not delete that first.
+At Cloudflare, choose DNS only.
+  %[1]s   CNAME   %[2]s
+Then test it: leeward check --delegation %[3]s --site %[1]s
+`
+
+// addSite tries the check on each server, and then makes the changes.
+func (n *node) addSite(ctx context.Context, z *change.Zone, s site, p siteState, changes []edit.Change) error {
+	if !z.IsHere() {
+		return change.Refuse("nothing was changed: zone %s is edited on %s, so run the command there. "+
+			"If that node is down, first run here: leeward zone convert %[1]s --to api", z.Name(), n.homeOf(z))
+	}
+
+	trials := util.Map(p.addresses, func(a netip.Addr) trial { return trial{p.checkName(s.url), a} })
+	if !n.try(ctx, trials) {
+		return change.Refuse("nothing was changed: each server must answer the URL with a page. Set up the site there, " +
+			"and repeat the command. For its certificate, see docs/guides/certificates.md")
+	}
+
+	e, err := z.Edit(changes, "The site "+s.name+".")
+	if err == nil {
+		err = n.Commit(change.Plan{Config: n.cfg, Zones: []change.ZoneEdit{e}})
+	}
+	if err == nil {
+		n.Printf("Leeward now answers for %s.\n", s.name)
+	}
+	return err
+}
+
+// siteState is what a name has in its zone.
+type siteState struct {
+	zone      *change.Zone
+	addresses []netip.Addr
+	policy    policy // "": there is only one server
+}
+
+// checkName returns the name of the check with a URL, as steering.Network.CheckOf takes it.
+func (s siteState) checkName(url string) string {
+	if expect := s.policy.get("expect"); expect != "" {
+		url += ` expect="` + strings.ReplaceAll(expect, ";;", ";") + `"`
+	}
+	if s.policy.get("redirects") == "follow" {
+		url += " redirects=follow"
+	}
+	if timeout := s.policy.get("timeout"); timeout != "" {
+		url += " timeout=" + timeout
+	}
+	return url
+}
+
+// model returns the site whose servers a new one gets. It fails over among addresses, of which one is that of a node.
+// Sites in the new one's domain come first, then the order= that most sites have, then www.
+func (n *node) model(s site) (siteState, error) {
+	var best siteState
+	var bestRank []int
+	uses := map[string]int{}
+	for _, z := range n.zones {
+		for _, r := range util.Filter(z.Records, isPolicy) {
+			p := policy(r.Data)
+			addresses := slices.Concat(p.servers()...)
+			if !slices.ContainsFunc(addresses, n.isNodeAddress) {
+				continue
+			}
+
+			order := z.Origin + p.get("order")
+			uses[order]++
+			isWWW := strings.HasPrefix(r.Name, policyLabel+"www.")
+			rank := []int{oneIf(dns.IsSubDomain(domainOf(z), s.name+".")), oneIf(z.IsHere()), uses[order], oneIf(isWWW)}
+			if slices.Compare(rank, bestRank) > 0 {
+				best, bestRank = siteState{z, addresses, p}, rank
+			}
+		}
+	}
+	if best.zone != nil {
+		return best, nil
+	}
+
+	if only := n.listed()[0]; len(n.listed()) == 1 {
+		for _, z := range n.zones {
+			if len(nameServersOf(z, only.Name)) > 0 && (best.zone == nil || isHub(z)) {
+				best = siteState{zone: z, addresses: only.Addresses}
+			}
+		}
+	}
+	if best.zone == nil {
+		return best, change.Refuse("no site fails over between these nodes, so the servers of the new one are unknown. " +
+			"Write its records by hand: docs/guides/addresses.md")
+	}
+	return best, nil
+}
+
+func oneIf(holds bool) int {
+	if holds {
+		return 1
+	}
+	return 0
+}
+
+// isHub reports whether leeward init has made a zone for sites whose domain stays at its DNS hoster.
+func isHub(z *change.Zone) bool {
+	return strings.HasPrefix(z.Origin, "leeward.") || strings.HasPrefix(z.Origin, "failover.")
+}
+
+// domainOf returns the domain whose sites a zone has.
+func domainOf(z *change.Zone) string {
+	if _, above, _ := strings.Cut(z.Origin, "."); isHub(z) {
+		return above
+	}
+	return z.Origin
+}
+
+// placeOf returns the zone and the name that a site gets.
+//
+//	the site                           example             gets the name
+//	is in a served zone                shop.example.com    shop.example.com
+//	is in the domain of the model      shop.example.com    shop.leeward.example.com
+//	is in another domain               shop.example.org    shop.example.org.leeward.example.com
+//	is a domain, and so has no CNAME   example.org         none
+func (n *node) placeOf(s site, model *change.Zone) (z *change.Zone, name string, err error) {
+	name = s.name + "."
+	labels, inDomain := strings.CutSuffix(name, "."+domainOf(model))
+	z = n.zoneOf(name)
+
+	// For a name such as lb.example.com, init also writes a zone of its own, which only has an ALIAS to the hub.
+	hasHubName := inDomain && len(recordsAt(model.Records, labels+"."+model.Origin)) > 0
+	if z != nil && !(isHub(model) && hasHubName) {
+		return z, name, nil
+	}
+
+	registered, _ := publicsuffix.EffectiveTLDPlusOne(s.name) // "" for a public suffix
+	switch {
+	case registered == s.name:
+		return nil, "", change.Refuse("%s cannot be a CNAME at its DNS hoster. Add www.%[1]s, and let the hoster redirect "+
+			"to it. Or move the whole domain: docs/start/two-servers.md", s.name)
+	case inDomain:
+		name = labels + "." + model.Origin
+	case strings.HasPrefix(model.Origin, "leeward."):
+		name += model.Origin
+	default:
+		name += "leeward." + model.Origin
+	}
+
+	if _, err := zones.ParseName(policyLabel + name); err != nil {
+		return nil, "", change.Refuse("%s is too long for a name in zone %s", util.Cut(s.name), model.Name())
+	}
+	return model, name, nil
+}
+
+// siteChanges returns the changes that a name needs, and what it then has.
+//
+//	the name has                              changes
+//	a policy                                  the URL of the check, if the user has given another
+//	a CNAME or ALIAS to a steered name        none
+//	only addresses of the servers, or none    the missing addresses, and a policy
+//	other addresses, or names below it        an error
+func (n *node) siteChanges(z *change.Zone, name string, s site, model siteState) ([]edit.Change, siteState, error) {
+	records := recordsAt(z.Records, name)
+	present := siteState{zone: z, addresses: addressesOf(records)}
+	if old := util.Filter(recordsAt(z.Records, policyLabel+name), isPolicy); len(old) > 0 {
+		present.policy = policy(old[0].Data).with("check", s.url)
+		next := old[0]
+		next.Data = string(present.policy)
+		if !s.hasScheme || next == old[0] {
+			return nil, present, nil
+		}
+		if len(present.addresses) == 0 {
+			return nil, present, change.Refuse("%s has a policy without addresses: edit its check by hand", s.name)
+		}
+		return []edit.Change{{From: old[0], To: next}}, present, nil
+	}
+
+	for _, r := range records {
+		if n.leadsToPolicy(r) {
+			return nil, present, nil
+		}
+		isForeign := isAddress(r) && !slices.Contains(model.addresses, addressOf(r))
+		if isForeign || r.Type == dns.TypeCNAME || r.Type == zones.TypeALIAS {
+			return nil, present, change.Refuse("nothing was changed: the name leads elsewhere, by the record %s. "+
+				"Give it the address of one of your servers instead, and repeat the command", formLine(r))
+		}
+	}
+	if name == z.Origin || hasAddressesBelow(z, name) {
+		return nil, present, change.Refuse("nothing was changed: a policy for %s would also steer the names below it. "+
+			"Add www.%[1]s, and give %[1]s an ALIAS record to that name", s.name)
+	}
+
+	next := siteState{z, model.addresses, n.newPolicy(s, model)}
+	var changes []edit.Change
+	for _, a := range next.addresses {
+		if !slices.Contains(present.addresses, a) {
+			changes = append(changes, edit.Change{To: addressRecord(name, ttlOf(records, a), a)})
+		}
+	}
+	if next.policy != "" {
+		steer := edit.Record{Name: policyLabel + name, Type: dns.TypeTXT, TTL: otherTTL, Data: string(next.policy)}
+		changes = append(changes, edit.Change{To: steer})
+	}
+	return changes, next, nil
+}
+
+// hasAddressesBelow reports whether a name has others below it that have addresses, and no policy of their own.
+func hasAddressesBelow(z *change.Zone, name string) bool {
+	return slices.ContainsFunc(z.Records, func(r edit.Record) bool {
+		return isAddress(r) && strings.HasSuffix(r.Name, "."+name) && len(recordsAt(z.Records, policyLabel+r.Name)) == 0
+	})
+}
+
+// leadsToPolicy reports whether a record is a CNAME or ALIAS to a name with a policy.
+func (n *node) leadsToPolicy(r edit.Record) bool {
+	if r.Type != dns.TypeCNAME && r.Type != zones.TypeALIAS {
+		return false
+	}
+	z := n.zoneOf(r.Data)
+	return z != nil && len(recordsAt(z.Records, policyLabel+r.Data)) > 0
+}
+
+// ttlOf returns the TTL for a further address of a name: all records of an RRset have the same.
+func ttlOf(records []edit.Record, a netip.Addr) uint32 {
+	for _, r := range records {
+		if r.Type == addressRecord("", 0, a).Type {
+			return r.TTL
+		}
+	}
+	return siteTTL
+}
+
+// newPolicy returns the policy that leeward init would write, with the model's servers and its way of returning.
+func (n *node) newPolicy(s site, model siteState) policy {
+	if model.policy == "" {
+		return ""
+	}
+
+	check := s.url
+	if len(n.lacking(release.PageSettings)) == 0 {
+		check += setup.CheckSettings
+	}
+	p := policy(setup.Policy(check, model.policy.get("order")))
+	if strings.EqualFold(model.policy.get("return"), "manual") {
+		p = p.with("return", "manual")
+	}
+	return p
+}

@@ -1,0 +1,95 @@
+package manage
+
+import (
+	"context"
+
+	"leeward/cmd/leeward/internal/node/share"
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/internal/release"
+	"leeward/internal/util"
+)
+
+// job changes the configuration and all zones for one server.
+type job struct {
+	*node
+	again   string // the command
+	leaving string // name of a node that need not take part; "": none
+
+	changedConfig bool
+	elsewhere     []*change.Zone // zones that need a change, but are not edited on this host
+}
+
+func (j *job) run(ctx context.Context, editConfig func(*edit.YAML), records func(*change.Zone) ([]edit.Change, error)) error {
+	main, err := j.editedConfig(ctx, editConfig)
+	if err != nil {
+		return err
+	}
+	j.changedConfig = main.Changes()
+
+	plan := change.Plan{Config: j.cfg, Settings: []change.File{main}}
+	for _, z := range j.zones {
+		changes, err := records(z)
+		switch {
+		case err != nil:
+			return err
+		case len(changes) == 0:
+		case !z.IsHere():
+			j.elsewhere = append(j.elsewhere, z)
+		default:
+			e, err := z.Edit(changes, "Name servers.")
+			if err != nil {
+				return err
+			}
+			plan.Zones = append(plan.Zones, e)
+		}
+	}
+
+	if plan.IsEmpty() {
+		j.Printf("Nothing needs to change on this host.\n")
+	}
+	if err := j.Commit(plan); err != nil {
+		return err
+	}
+	return j.CatchUp(j.cfg) // an earlier run may have been killed before the reload
+}
+
+// editedConfig returns the configuration after an edit. The other nodes will fetch it, so they must be able to.
+func (j *job) editedConfig(ctx context.Context, editConfig func(*edit.YAML)) (change.File, error) {
+	main, err := change.ReadFile(j.File)
+	if err != nil {
+		return main, err
+	}
+	y := edit.NewYAML(main.Text)
+	unedited, _ := y.Text() // an error stays
+	editConfig(y)
+	if text, err := y.Text(); err == nil && text == unedited {
+		return main, nil
+	}
+
+	if !y.Has("cluster.share_settings") {
+		y.Set("cluster.share_settings", "true")
+	}
+	if main.Text, err = y.Text(); err != nil {
+		return main, change.Refuse("nothing was changed: cannot edit %s (%w). Edit it by hand: docs/running/cluster.md", j.File, err)
+	}
+	return main, j.checkPeers(ctx)
+}
+
+// checkPeers refuses a change of the settings that another node could not take, or that would conflict with its own.
+func (j *job) checkPeers(ctx context.Context) error {
+	stays := func(name string) bool { return name != j.leaving }
+	if old := util.Filter(j.lacking(release.Sync), stays); len(old) > 0 {
+		return change.Refuse("nothing was changed: first upgrade Leeward on %s, so that it can fetch the new settings",
+			util.Series(old, "and"))
+	}
+
+	peers := util.Filter(share.Peers(j.cfg), func(l server) bool { return j.runs(l.Name) })
+	answers, err := share.Ask(ctx, j.cfg, peers, share.Request{Digest: share.SettingsOf(j.cfg).Digest()})
+	for _, a := range util.Filter(answers, func(a share.Answer) bool { return a.Settings != nil }) {
+		if relation := historyOf(j.cfg).Compare(a.History); relation == share.Older || relation == share.Diverged {
+			return change.Refuse("nothing was changed: %s has settings that this host lacks. First run: leeward sync", a.Node.Name)
+		}
+	}
+	return err
+}

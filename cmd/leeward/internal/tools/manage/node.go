@@ -1,0 +1,175 @@
+// Package manage does the jobs that follow the set-up. Each decides what should change, and leaves the writing to
+// package change.
+//
+//	node.go     the node on this host, with its zones
+//	policy.go   finds and changes the settings in a policy
+//	add.go      adds a site
+//	servers.go  adds, replaces and removes a server
+//	job.go      the part that these three have in common
+//	records.go  what that means for the records
+//	steps.go    what the user does afterwards
+//	sync.go     fetches the settings of another node
+package manage
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cluster/probe"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/internal/release"
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// node is the running node on this host.
+type node struct {
+	change.Host
+	cfg    *config.Config
+	status api.Status
+	zones  []*change.Zone
+}
+
+// load reads the configuration of a host, which must list the nodes.
+func load(h change.Host) (*config.Config, error) {
+	cfg, err := h.Load(h.File)
+	if err != nil {
+		return nil, err
+	}
+
+	isYAML := slices.Contains([]string{".yaml", ".yml"}, strings.ToLower(filepath.Ext(h.File)))
+	switch {
+	case cfg.Cluster == nil || len(cfg.Cluster.Nodes) == 0:
+		return nil, change.Refuse("%s has no cluster.nodes, which this command needs. "+
+			"List the nodes there, or edit the files by hand: docs/running/cluster.md", h.File)
+	case !isYAML:
+		return nil, change.Refuse("this command edits only YAML: edit %s and the zones by hand", h.File)
+	case cfg.Admin.Socket == "":
+		return nil, change.Refuse("%s: admin.socket is off, so this command cannot reach the server", h.File)
+	}
+	return cfg, nil
+}
+
+func open(h change.Host) (n *node, err error) {
+	n = &node{Host: h}
+	if n.cfg, err = load(h); err != nil {
+		return nil, err
+	}
+	server := change.Server(n.cfg)
+	if n.status, err = server.Status(); err != nil {
+		return nil, err
+	}
+	n.zones, err = change.Zones(server, "")
+	return n, err
+}
+
+func (n *node) listed() []config.ListedNode { return n.cfg.Cluster.Nodes }
+
+func (n *node) isNodeAddress(a netip.Addr) bool {
+	_, listed := n.cfg.Cluster.NodeAt(a)
+	return listed
+}
+
+// runs reports whether a node is a living member.
+func (n *node) runs(name string) bool {
+	return slices.ContainsFunc(n.status.Members, func(m api.Member) bool { return m.Name == name && isLiving(m) })
+}
+
+func isLiving(m api.Member) bool { return m.State == "alive" || m.State == "suspect" }
+
+// lacking returns the living members whose release lacks a feature.
+func (n *node) lacking(feature int) (names []string) {
+	for _, m := range n.status.Members {
+		if isLiving(m) && release.Lacks(m.Version, feature) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// zoneOf returns the zone that answers for a name, or nil.
+func (n *node) zoneOf(name string) (nearest *change.Zone) {
+	for _, z := range n.zones {
+		if dns.IsSubDomain(z.Origin, name) && (nearest == nil || len(z.Origin) > len(nearest.Origin)) {
+			nearest = z
+		}
+	}
+
+	isCut := func(r edit.Record) bool {
+		return r.Type == dns.TypeNS && r.Name != nearest.Origin && dns.IsSubDomain(r.Name, name)
+	}
+	if nearest != nil && slices.ContainsFunc(nearest.Records, isCut) {
+		return nil
+	}
+	return nearest
+}
+
+// homeOf returns the name of the node that has the file of a followed zone, or else the address of its primary.
+func (n *node) homeOf(z *change.Zone) string {
+	at, _ := netip.ParseAddrPort(z.Primary) // an invalid address is not listed
+	if listed, ok := n.cfg.Cluster.NodeAt(at.Addr()); ok {
+		return listed.Name
+	}
+	if others := n.otherThan(n.cfg.Node.Name); z.Source == "follow" && len(others) == 1 {
+		return others[0]
+	}
+	if at.IsValid() {
+		return at.Addr().String()
+	}
+	return "another node"
+}
+
+// otherThan returns the names of the listed nodes, except for some.
+func (n *node) otherThan(names ...string) []string {
+	all := util.Map(n.listed(), func(l config.ListedNode) string { return l.Name })
+	return util.Filter(all, func(name string) bool { return !slices.Contains(names, name) })
+}
+
+// trial is a check to try at an address.
+type trial struct {
+	check   string // as steering.Network.CheckOf takes it
+	address netip.Addr
+}
+
+// try runs checks once, prints the results, and reports whether all have passed. It runs no programs, because the
+// command may have more rights than the server.
+func (n *node) try(ctx context.Context, trials []trial) (passed bool) {
+	const atOnce = 4
+	lines := make([]string, len(trials))
+	failed := make([]bool, len(trials))
+	util.Concurrently(len(trials), atOnce, func(i int) {
+		t := trials[i]
+		what := fmt.Sprintf("%s at %s", steering.ShortCheck(t.check), t.address)
+		check, known := n.cfg.Network.CheckOf(t.check)
+		if !known || check.Type == steering.CheckExec {
+			lines[i] = "not tested: " + what
+		} else if err := probe.Try(ctx, check, n.reachable(t.address)); err != nil {
+			lines[i], failed[i] = fmt.Sprintf("FAILED %s: %v", what, err), true
+		} else {
+			lines[i] = "ok     " + what
+		}
+	})
+
+	for _, line := range lines {
+		n.Printf("%s\n", line)
+	}
+	return !slices.Contains(failed, true)
+}
+
+// reachable returns the local address for the public one of this host, because NAT may not lead back to it.
+func (n *node) reachable(a netip.Addr) netip.Addr {
+	listed, _ := n.cfg.Cluster.NodeAt(a)
+	if listed.Name == n.cfg.Node.Name && listed.Local.IsValid() && !n.Has(a) {
+		return listed.Local
+	}
+	return a
+}

@@ -1,0 +1,140 @@
+package manage
+
+import (
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/util"
+)
+
+const policyLabel = "_steer."
+
+// policy is the text of a _steer record. Its methods keep the spelling of all that they do not change.
+type policy string
+
+func isPolicy(r edit.Record) bool {
+	return r.Type == dns.TypeTXT && strings.HasPrefix(r.Name, policyLabel)
+}
+
+// settingPattern matches a setting with the semicolon before it. Two semicolons in a value stand for one.
+var settingPattern = regexp.MustCompile(`(;\s*)(\w+)(\s*=\s*)((?:[^;]|;;)*)`)
+
+// get returns the value of a setting, or "".
+func (p policy) get(key string) string {
+	for _, m := range settingPattern.FindAllStringSubmatch(string(p), -1) {
+		if strings.EqualFold(m[2], key) {
+			return strings.TrimSpace(m[4])
+		}
+	}
+	return ""
+}
+
+// rewrite passes each value through a function. A setting whose value becomes empty is removed.
+func (p policy) rewrite(change func(key, value string) string) policy {
+	return policy(settingPattern.ReplaceAllStringFunc(string(p), func(setting string) string {
+		m := settingPattern.FindStringSubmatch(setting)
+		value := strings.TrimSpace(m[4])
+		changed := change(strings.ToLower(m[2]), value)
+		if changed == "" {
+			return ""
+		}
+		return m[1] + m[2] + m[3] + strings.Replace(m[4], value, changed, 1)
+	}))
+}
+
+// with returns the policy with a value for a setting.
+func (p policy) with(key, value string) policy {
+	if p.get(key) == "" {
+		return policy(strings.TrimRight(string(p), "; ") + "; " + key + "=" + value)
+	}
+	return p.rewrite(func(other, old string) string {
+		if other == key {
+			return value
+		}
+		return old
+	})
+}
+
+// servers returns the servers in order=, each with its addresses. It returns nil if the list has a colo or a host.
+func (p policy) servers() (list [][]netip.Addr) {
+	for entry := range strings.SplitSeq(p.get("order"), ",") {
+		var server []netip.Addr
+		for word := range strings.SplitSeq(entry, "+") {
+			a, err := netip.ParseAddr(strings.Trim(word, "[] "))
+			if err != nil {
+				return nil
+			}
+			server = append(server, a)
+		}
+		list = append(list, server)
+	}
+	return list
+}
+
+// addressPattern matches an address in a list of targets. One with a slash is a network in only=.
+var addressPattern = regexp.MustCompile(`(\[[0-9A-Fa-f:.]+\]|\b\d+\.\d+\.\d+\.\d+\b)(/\d+)?`)
+
+// moved returns the policy with other addresses. An address whose new value is zero is removed.
+func (p policy) moved(to map[netip.Addr]netip.Addr) policy {
+	const gone = "\x00"
+	move := func(word string) string {
+		old, err := netip.ParseAddr(strings.Trim(word, "[]"))
+		next, moves := to[old]
+		switch {
+		case err != nil || !moves:
+			return word
+		case next.IsValid():
+			return setup.Bracketed(next)
+		default:
+			return gone
+		}
+	}
+
+	return p.rewrite(func(key, value string) string {
+		if key == "check" || key == "expect" {
+			return value
+		}
+
+		var entries []string
+		for entry := range strings.SplitSeq(addressPattern.ReplaceAllStringFunc(value, move), ",") {
+			entry = strings.NewReplacer(gone+"+", "", "+"+gone, "").Replace(strings.ReplaceAll(entry, gone+"+"+gone, gone))
+			entries = append(entries, entry)
+		}
+		isEmpty := func(entry string) bool { return strings.Contains(entry, gone) }
+		return strings.TrimSpace(strings.Join(slices.DeleteFunc(entries, isEmpty), ","))
+	})
+}
+
+// addressesOf returns the addresses among some records.
+func addressesOf(records []edit.Record) []netip.Addr {
+	return util.Map(util.Filter(records, isAddress), addressOf)
+}
+
+func isAddress(r edit.Record) bool { return r.Type == dns.TypeA || r.Type == dns.TypeAAAA }
+
+// addressOf returns the address in a record, or zero.
+func addressOf(r edit.Record) (a netip.Addr) {
+	if isAddress(r) {
+		a, _ = netip.ParseAddr(r.Data)
+	}
+	return a
+}
+
+func addressRecord(name string, ttl uint32, a netip.Addr) edit.Record {
+	r := edit.Record{Name: name, Type: dns.TypeAAAA, TTL: ttl, Data: a.String()}
+	if a.Is4() {
+		r.Type = dns.TypeA
+	}
+	return r
+}
+
+// recordsAt returns the records of a name.
+func recordsAt(records []edit.Record, name string) []edit.Record {
+	return util.Filter(records, func(r edit.Record) bool { return r.Name == name })
+}

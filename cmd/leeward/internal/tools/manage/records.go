@@ -1,0 +1,272 @@
+package manage
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// leeward init names a name server after its node: ns1.example.com, or ns1-leeward.example.com.
+
+// afterName returns the rest of a host name that begins with the name of a node.
+func afterName(host, node string) (rest string, ok bool) {
+	rest, ok = strings.CutPrefix(host, strings.ToLower(node))
+	hasOwnLabel := strings.HasPrefix(rest, ".") || strings.HasPrefix(rest, "-leeward.")
+	return rest, node != "" && ok && hasOwnLabel
+}
+
+// nameServers returns the NS records at the apex of a zone.
+func nameServers(z *change.Zone) []edit.Record {
+	return util.Filter(z.Records, func(r edit.Record) bool { return r.Type == dns.TypeNS && r.Name == z.Origin })
+}
+
+// nameServersOf returns those of them that are named after a node.
+func nameServersOf(z *change.Zone, node string) []edit.Record {
+	return util.Filter(nameServers(z), func(r edit.Record) bool { _, ok := afterName(r.Data, node); return ok })
+}
+
+// nameServerLike returns the NS record that a node would have in a zone, judging by that of another node.
+func (n *node) nameServerLike(z *change.Zone, name string) (edit.Record, bool) {
+	for _, other := range n.otherThan(name) {
+		for _, r := range nameServersOf(z, other) {
+			rest, _ := afterName(r.Data, other)
+			r.Data = strings.ToLower(name) + rest
+			return r, true
+		}
+	}
+	return edit.Record{}, false
+}
+
+// hostLike returns the name and TTL of a node's addresses in a zone, judging by those of another node.
+func (n *node) hostLike(z *change.Zone, name string) (host string, ttl uint32, ok bool) {
+	for _, r := range util.Filter(z.Records, isAddress) {
+		other, _ := n.cfg.Cluster.NodeAt(addressOf(r))
+		if rest, ok := afterName(r.Name, other.Name); ok && other.Name != name {
+			return strings.ToLower(name) + rest, r.TTL, true
+		}
+	}
+	return "", 0, false
+}
+
+// isHostInUse reports whether a new node with this name would get a host name that leads to another server.
+func (n *node) isHostInUse(name string) bool {
+	return slices.ContainsFunc(n.zones, func(z *change.Zone) bool {
+		host, _, _ := n.hostLike(z, name)
+		return slices.ContainsFunc(recordsAt(z.Records, host), func(r edit.Record) bool { return !n.isNodeAddress(addressOf(r)) })
+	})
+}
+
+// nameServerChanges returns the changes that make a node a name server of a zone, if the others are.
+func (n *node) nameServerChanges(z *change.Zone, s server) (changes []edit.Change) {
+	if r, ok := n.nameServerLike(z, s.Name); ok && len(nameServersOf(z, s.Name)) == 0 {
+		changes = append(changes, edit.Change{To: r})
+	}
+	if host, ttl, ok := n.hostLike(z, s.Name); ok {
+		changes = append(changes, setAddresses(recordsAt(z.Records, host), host, ttl, s.Addresses)...)
+	}
+	return changes
+}
+
+// setAddresses returns the changes that give a name exactly these addresses.
+func setAddresses(records []edit.Record, name string, ttl uint32, wanted []netip.Addr) (changes []edit.Change) {
+	missing := util.Filter(wanted, func(a netip.Addr) bool { return !slices.Contains(addressesOf(records), a) })
+	for _, r := range util.Filter(records, isAddress) {
+		if slices.Contains(wanted, addressOf(r)) {
+			continue
+		}
+
+		c := edit.Change{From: r}
+		if at := slices.IndexFunc(missing, sameFamily(addressOf(r))); at >= 0 {
+			c.To = addressRecord(name, r.TTL, missing[at])
+			missing = slices.Delete(missing, at, at+1)
+		}
+		changes = append(changes, c)
+	}
+
+	for _, a := range missing {
+		changes = append(changes, edit.Change{To: addressRecord(name, ttl, a)})
+	}
+	return changes
+}
+
+func sameFamily(a netip.Addr) func(netip.Addr) bool {
+	return func(other netip.Addr) bool { return other.Is4() == a.Is4() }
+}
+
+// move takes a server out of the records, and puts another in its place if there is one.
+type move struct {
+	*node
+	old, next server                    // next has no addresses if old is only removed
+	to        map[netip.Addr]netip.Addr // the new address for each old one; zero: none
+	hosts     []string                  // the old server's names as a name server
+}
+
+func newMove(n *node, old, next server) move {
+	m := move{node: n, old: old, next: next, to: map[netip.Addr]netip.Addr{}}
+	free := util.Filter(next.Addresses, func(a netip.Addr) bool { return !slices.Contains(old.Addresses, a) })
+	for _, a := range old.Addresses {
+		m.to[a] = netip.Addr{}
+		if at := slices.IndexFunc(free, sameFamily(a)); slices.Contains(next.Addresses, a) {
+			m.to[a] = a
+		} else if at >= 0 {
+			m.to[a] = free[at]
+			free = slices.Delete(free, at, at+1)
+		}
+	}
+
+	seen := map[string]bool{}
+	for _, z := range n.zones {
+		for _, r := range nameServers(z) {
+			if !seen[r.Data] && m.isOwnHost(r.Data) {
+				m.hosts = append(m.hosts, r.Data)
+			}
+			seen[r.Data] = true
+		}
+	}
+	return m
+}
+
+func (m move) isRemoval() bool { return len(m.next.Addresses) == 0 }
+
+func (m move) isOld(a netip.Addr) bool { return slices.Contains(m.old.Addresses, a) }
+
+// isOwnHost reports whether a name server is the old server: by its addresses if a zone has them, or else by its name.
+func (m move) isOwnHost(host string) bool {
+	if z := m.zoneOf(host); z != nil {
+		addresses := addressesOf(recordsAt(z.Records, host))
+		return len(addresses) > 0 && isSubset(addresses, slices.Concat(m.old.Addresses, m.next.Addresses))
+	}
+	return m.isNamedAfterIt(host)
+}
+
+func (m move) isNamedAfterIt(host string) bool {
+	_, asOld := afterName(host, m.old.Name)
+	_, asNext := afterName(host, m.next.Name)
+	return asOld || asNext
+}
+
+// changes returns the changes of a zone. Other names with the old address, such as that of a mail server, stay.
+//
+//	a name with the old address                        gets
+//	is the server's name as a name server              all new addresses
+//	has a policy, or the address of another node too   the new address of the same family
+func (m move) changes(z *change.Zone) (changes []edit.Change, err error) {
+	byName, policies := map[string][]edit.Record{}, map[string]policy{}
+	var names []string
+	for _, r := range z.Records {
+		byName[r.Name] = append(byName[r.Name], r)
+		switch {
+		case isPolicy(r):
+			policies[strings.TrimPrefix(r.Name, policyLabel)] = policy(r.Data)
+			changes = append(changes, m.policyChange(r)...)
+		case m.isOld(addressOf(r)):
+			names = append(names, r.Name)
+		case r.Type == dns.TypeNS && m.isRemoval() && slices.Contains(m.hosts, r.Data):
+			changes = append(changes, edit.Change{From: r})
+		}
+	}
+
+	isOtherNode := func(a netip.Addr) bool { return m.isNodeAddress(a) && !m.isOld(a) }
+	for _, name := range distinct(names) {
+		records := util.Filter(byName[name], isAddress)
+		wanted := m.next.Addresses
+		if !slices.Contains(m.hosts, name) && !m.isNamedAfterIt(name) {
+			if !isSteered(policies, name) && !slices.ContainsFunc(addressesOf(records), isOtherNode) {
+				continue
+			}
+			if wanted = m.moved(addressesOf(records)); len(wanted) == 0 {
+				return nil, change.Refuse("nothing was changed: %s would have no address left. "+
+					"First give it another server, or remove it", strings.TrimSuffix(name, "."))
+			}
+		}
+		changes = append(changes, setAddresses(records, name, records[0].TTL, wanted)...)
+	}
+	return changes, nil
+}
+
+func (m move) policyChange(r edit.Record) []edit.Change {
+	next := r
+	next.Data = string(policy(r.Data).moved(m.to))
+	if next == r {
+		return nil
+	}
+	return []edit.Change{{From: r, To: next}}
+}
+
+func (m move) moved(addresses []netip.Addr) (list []netip.Addr) {
+	for _, a := range addresses {
+		if m.isOld(a) {
+			a = m.to[a]
+		}
+		if a.IsValid() {
+			list = util.AppendNew(list, a)
+		}
+	}
+	return list
+}
+
+// isSteered reports whether the nearest policy at or above a name steers it.
+func isSteered(policies map[string]policy, name string) bool {
+	for ; name != ""; _, name, _ = strings.Cut(name, ".") {
+		if p, ok := policies[name]; ok {
+			return !strings.EqualFold(p.get("policy"), "none")
+		}
+	}
+	return false
+}
+
+// remaining returns the records that still have an old address after the changes.
+func (m move) remaining() (list []edit.Record) {
+	for _, z := range m.zones {
+		changes, _ := m.changes(z) // the job has reported errors
+		for _, r := range edit.Apply(z.Records, changes) {
+			isMention := func(a netip.Addr) bool { return m.to[a] != a && mentionsAddress(r.Data, a) }
+			if slices.ContainsFunc(m.old.Addresses, isMention) {
+				list = append(list, r)
+			}
+		}
+	}
+	return list
+}
+
+// mentionsAddress reports whether a text has an address, and not only a longer one that contains it.
+func mentionsAddress(text string, a netip.Addr) bool {
+	isSeparator := func(r rune) bool { return !strings.ContainsRune("0123456789abcdef.:", r) }
+	if a.Is4() {
+		isSeparator = func(r rune) bool { return !strings.ContainsRune("0123456789.", r) }
+	}
+	return slices.Contains(strings.FieldsFunc(strings.ReplaceAll(text, "ip6:", " "), isSeparator), a.String())
+}
+
+// trials returns the checks that must pass before clients move: those of a new server or, without one, of a server that
+// stays. A check that fails on the old server and all others is left out: its site is down anyway.
+func (m move) trials() (list []trial) {
+	services := m.status.Services
+	for _, s := range services {
+		old, _ := netip.ParseAddr(s.Address) // a host does not move
+		next, moves := m.to[old]
+		others := util.Filter(services, func(o api.Service) bool { return o.Check == s.Check && o.Address != s.Address })
+		working := slices.IndexFunc(others, isUp)
+
+		switch {
+		case !moves || s.Check == "" || next == old:
+		case next.IsValid() && (isUp(s) || working >= 0):
+			list = append(list, trial{s.Check, next})
+		case !next.IsValid() && isUp(s) && working < 0 && len(others) > 0:
+			if other, err := netip.ParseAddr(others[0].Address); err == nil {
+				list = append(list, trial{s.Check, other})
+			}
+		}
+	}
+	return list
+}
+
+func isUp(s api.Service) bool { return s.Measured == steering.Up || s.Measured == steering.AtRisk }

@@ -1,0 +1,297 @@
+package manage
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/util"
+)
+
+// server is a node or, without a name, a web server that is none.
+type server = config.ListedNode
+
+func parseServer(word string) (server, error) {
+	s, err := setup.ParseServer(word)
+	if err != nil {
+		return s, change.Refuse("%w", err)
+	}
+	return s, nil
+}
+
+// find returns the server that the user means by a name or by addresses, with all its addresses.
+func (n *node) find(word string) (s server, err error) {
+	for _, listed := range n.listed() {
+		if strings.EqualFold(listed.Name, word) {
+			return n.withPartners(listed), nil
+		}
+	}
+	if s, err = setup.ParseServer(word); err != nil {
+		return s, change.Refuse("%q is neither an address nor a node%s", util.Cut(word), util.Allowed(n.otherThan()))
+	}
+
+	s = n.withPartners(s)
+	if listed, ok := n.entryOf(s); ok {
+		s.Name, s.Addresses = listed.Name, util.Unique(listed.Addresses, s.Addresses)
+	}
+	return s, nil
+}
+
+// entryOf returns the entry of cluster.nodes that has an address of a server.
+func (n *node) entryOf(s server) (server, bool) {
+	for _, a := range s.Addresses {
+		if listed, ok := n.cfg.Cluster.NodeAt(a); ok {
+			return listed, true
+		}
+	}
+	return server{}, false
+}
+
+// withPartners adds the addresses that a policy joins with those of a server.
+func (n *node) withPartners(s server) server {
+	isOwn := func(a netip.Addr) bool { return slices.Contains(s.Addresses, a) }
+	for _, z := range n.zones {
+		for _, r := range util.Filter(z.Records, isPolicy) {
+			for _, joined := range policy(r.Data).servers() {
+				if slices.ContainsFunc(joined, isOwn) {
+					s.Addresses = util.Unique(s.Addresses, joined)
+				}
+			}
+		}
+	}
+	return s
+}
+
+// AddNode adds a name server to the configuration and to the zones.
+func AddNode(ctx context.Context, h change.Host, word string) error {
+	added, err := parseServer(word)
+	if err != nil {
+		return err
+	}
+	n, err := open(h)
+	if err != nil {
+		return err
+	}
+
+	editConfig := func(*edit.YAML) {}
+	if listed, ok := n.entryOf(added); ok {
+		if !isSubset(added.Addresses, listed.Addresses) {
+			return change.Refuse("%s has one of these addresses. To give it others: leeward node replace %[1]s %s", listed.Name, word)
+		}
+		added = listed
+	} else {
+		added.Name = n.freeName()
+		editConfig = func(y *edit.YAML) { n.addEntry(y, added) }
+	}
+
+	job := job{node: n, again: "leeward node add " + word}
+	records := func(z *change.Zone) ([]edit.Change, error) { return n.nameServerChanges(z, added), nil }
+	if err := job.run(ctx, editConfig, records); err != nil {
+		return err
+	}
+	return job.stepsOfAdd(added)
+}
+
+func isSubset(some, all []netip.Addr) bool {
+	return !slices.ContainsFunc(some, func(a netip.Addr) bool { return !slices.Contains(all, a) })
+}
+
+// freeName returns the first name like ns3 that no node has, and that gives no host name which is in use.
+func (n *node) freeName() string {
+	for number := len(n.listed()) + 1; ; number++ {
+		name := "ns" + strconv.Itoa(number)
+		isMember := slices.ContainsFunc(n.status.Members, func(m api.Member) bool { return m.Name == name && isLiving(m) })
+		if !isMember && !slices.Contains(n.otherThan(), name) && !n.isHostInUse(name) {
+			return name
+		}
+	}
+}
+
+func (n *node) addEntry(y *edit.YAML, s server) {
+	quoted := util.Map(s.Addresses, func(a netip.Addr) string { return edit.Scalar(a.String()) })
+	entry := fmt.Sprintf("{name: %s, addresses: [%s]", s.Name, strings.Join(quoted, ", "))
+	if s.Local.IsValid() {
+		entry += ", local: " + edit.Scalar(s.Local.String())
+	}
+	y.Append("cluster.nodes", entry+"}")
+
+	// The new host gets no zone files, so it must follow those that may have some.
+	follow := y.List("zones.follow")
+	if len(follow) == 0 {
+		follow = n.otherThan()
+	}
+	y.SetList("zones.follow", util.Unique(follow, []string{n.cfg.Node.Name, s.Name}))
+	n.admit(y, s)
+}
+
+// admit adds the addresses of a server to cluster.allow, if that limits who may connect.
+func (n *node) admit(y *edit.YAML, s server) {
+	allowed := n.cfg.Cluster.Allow
+	for _, a := range s.Addresses {
+		if len(allowed) > 0 && !slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(a) }) {
+			y.Append("cluster.allow", edit.Scalar(netip.PrefixFrom(a, a.BitLen()).String()))
+		}
+	}
+}
+
+// ReplaceNode gives a server other addresses, in the configuration and in the zones. Its name and role stay.
+func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) error {
+	next, err := parseServer(newWord)
+	if err != nil {
+		return err
+	}
+	n, err := open(h)
+	if err != nil {
+		return err
+	}
+	old, err := n.find(oldWord)
+	if err != nil {
+		return err
+	}
+
+	// After an earlier run, here or on another host, the entry has the new addresses already.
+	next.Name = old.Name
+	taken, isListed := n.entryOf(next)
+	switch {
+	case isListed && old.Name != "" && taken.Name != old.Name:
+		return change.Refuse("%s is the address of %s. To go on without %s: leeward node remove %[3]s", newWord, taken.Name, old.Name)
+	case isListed:
+		next.Name = taken.Name
+	case old.Name == n.cfg.Node.Name && !slices.ContainsFunc(next.Addresses, n.Has):
+		return n.refuseSelf()
+	case !n.mentions(old) && !n.mentions(next):
+		return change.Refuse("no node and no record has the address %s", oldWord)
+	}
+
+	m := newMove(n, old, next)
+	if !n.try(ctx, m.trials()) {
+		return change.Refuse("nothing was changed, because visitors would get a server that fails. "+
+			"Set up the sites on %s, and repeat the command", next.Addresses[0])
+	}
+
+	job := job{node: n, again: "leeward node replace " + wordOf(old) + " " + newWord, leaving: old.Name}
+	if err := job.run(ctx, func(y *edit.YAML) { n.replaceEntry(y, next) }, m.changes); err != nil {
+		return err
+	}
+	return job.stepsOfReplace(m)
+}
+
+func (n *node) refuseSelf() error {
+	if others := n.otherThan(n.cfg.Node.Name); len(others) > 0 {
+		return change.Refuse("this host is that server: run the command on a node that stays, such as %s", others[0])
+	}
+	return change.Refuse("this host is the only node: first add another with leeward node add ADDRESS")
+}
+
+// mentions reports whether a server is a node, or a record has one of its addresses.
+func (n *node) mentions(s server) bool {
+	return s.Name != "" || slices.ContainsFunc(n.zones, func(z *change.Zone) bool {
+		return slices.ContainsFunc(z.Records, func(r edit.Record) bool { return slices.Contains(s.Addresses, addressOf(r)) })
+	})
+}
+
+func wordOf(s server) string { return strings.Join(util.Map(s.Addresses, netip.Addr.String), ",") }
+
+func (n *node) entryPath(name string) string {
+	return "cluster.nodes." + strconv.Itoa(slices.Index(n.otherThan(), name))
+}
+
+func (n *node) replaceEntry(y *edit.YAML, next server) {
+	at := slices.Index(n.otherThan(), next.Name)
+	if at < 0 {
+		return
+	}
+	path, old := n.entryPath(next.Name), n.listed()[at]
+	y.SetList(path+".addresses", util.Map(next.Addresses, netip.Addr.String))
+
+	isOtherHost := !slices.ContainsFunc(old.Addresses, func(a netip.Addr) bool { return slices.Contains(next.Addresses, a) })
+	if next.Local.IsValid() && next.Local != old.Local {
+		y.Set(path+".local", edit.Scalar(next.Local.String()))
+	} else if !next.Local.IsValid() && isOtherHost {
+		y.Remove(path + ".local")
+	}
+	n.admit(y, next)
+}
+
+// RemoveNode takes a server out of the zones. A node stays in the configuration while it runs, because it must go on
+// answering correctly until resolvers have forgotten it.
+func RemoveNode(ctx context.Context, h change.Host, word string) error {
+	n, err := open(h)
+	if err != nil {
+		return err
+	}
+	old, err := n.find(word)
+	if err != nil && isNodeName(word) {
+		n.Printf("%s is not a node: nothing was changed.\n", word)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	if old.Name == n.cfg.Node.Name {
+		return n.refuseSelf()
+	}
+	for _, z := range n.zones {
+		if z.Source == "follow" && n.homeOf(z) == old.Name {
+			return change.Refuse("nothing was changed: %s has the file of zone %s. First move it to this host: "+
+				"leeward zone convert %[2]s --to file", old.Name, z.Name())
+		}
+	}
+
+	m := newMove(n, old, server{})
+	if !n.try(ctx, m.trials()) {
+		return change.Refuse("nothing was changed, because visitors would get only servers that fail")
+	}
+
+	job := job{node: n, again: "leeward node remove " + word, leaving: old.Name}
+	if err := job.run(ctx, func(y *edit.YAML) { n.removeEntry(y, old.Name) }, m.changes); err != nil {
+		return err
+	}
+	return job.stepsOfRemove(m)
+}
+
+// isNodeName reports whether a word is a name that leeward init or AddNode may have given.
+func isNodeName(word string) bool {
+	number, ok := strings.CutPrefix(word, "ns")
+	_, err := strconv.ParseUint(number, 10, 16)
+	return ok && err == nil
+}
+
+func (n *node) removeEntry(y *edit.YAML, name string) {
+	if name == "" {
+		return
+	}
+	isOther := func(other string) bool { return other != name }
+	if voters := n.cfg.Cluster.Voters; slices.Contains(voters, name) {
+		y.SetList("cluster.voters", votersAmong(util.Filter(voters, isOther), n.otherThan(name), len(voters)))
+	}
+	if n.runs(name) {
+		return
+	}
+
+	y.Remove(n.entryPath(name))
+	if follow := y.List("zones.follow"); slices.Contains(follow, name) {
+		y.SetList("zones.follow", util.Unique(util.Filter(follow, isOther), []string{n.cfg.Node.Name}))
+	}
+}
+
+// votersAmong fills a list of voting nodes up to its former size. If too few nodes are left, it keeps an odd number.
+// Like leeward init, it prefers later nodes, because edits are needed most when the primary is down.
+func votersAmong(kept, nodes []string, size int) []string {
+	slices.Reverse(kept)
+	slices.Reverse(nodes)
+	candidates := util.Unique(kept, nodes)
+	if len(candidates) < size {
+		size = len(candidates) - 1 + len(candidates)%2
+	}
+	return candidates[:size]
+}

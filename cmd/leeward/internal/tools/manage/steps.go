@@ -1,0 +1,264 @@
+package manage
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/util"
+	"leeward/zones"
+)
+
+// mostListed limits the lines of one step.
+const mostListed = 20
+
+// steps are what the user must do, in this order.
+type steps []string
+
+func (s *steps) add(format string, args ...any) { *s = append(*s, fmt.Sprintf(format, args...)) }
+
+// addList adds a step with records, if there are any.
+func (s *steps) addList(text string, lines []string) {
+	if len(lines) > 0 {
+		s.add("%s%s", text, listOf(lines))
+	}
+}
+
+func listOf(lines []string) string {
+	lines = distinct(lines)
+	if more := len(lines) - mostListed; more > 0 {
+		lines = append(lines[:mostListed], fmt.Sprintf("and %d more like these", more))
+	}
+	return "\n     " + strings.Join(lines, "\n     ")
+}
+
+// distinct is like util.Unique, for a long list.
+func distinct(texts []string) []string {
+	seen := map[string]bool{}
+	return util.Filter(texts, func(text string) bool {
+		isNew := !seen[text]
+		seen[text] = true
+		return isNew
+	})
+}
+
+func (j *job) print(s steps) {
+	if len(s) > 0 {
+		j.Printf("Next, in this order:\n")
+	}
+	for i, step := range s {
+		j.Printf("%d. %s\n", i+1, step)
+	}
+}
+
+// addSync adds the step that brings the new settings to some nodes.
+func (j *job) addSync(s *steps, names []string) {
+	if len(names) > 0 && (j.changedConfig || j.settingsDiffer()) {
+		s.add("On %s, run: leeward sync", util.Series(names, "and"))
+	}
+}
+
+func (j *job) settingsDiffer() bool {
+	return slices.ContainsFunc(j.status.Findings, func(f api.Finding) bool { return strings.HasPrefix(f.Risk, "settings/") })
+}
+
+// addElsewhere adds the steps for the zones that other hosts edit.
+func (j *job) addElsewhere(s *steps) {
+	var homes, foreign []string
+	for _, z := range j.elsewhere {
+		if z.Source == "follow" {
+			homes = util.AppendNew(homes, j.homeOf(z))
+		} else {
+			foreign = append(foreign, z.Name())
+		}
+	}
+
+	if len(homes) > 0 {
+		s.add("On %s, for the zone files there, run: %s", util.Series(homes, "and"), j.again)
+	}
+	s.addList("Make the same change on the primary server of these zones:", foreign)
+}
+
+// addJoin adds the steps that set up a new host.
+func (j *job) addJoin(s *steps, added server) (err error) {
+	if j.Result.Line, err = setup.Line(j.Host); err != nil {
+		return err
+	}
+	s.add("Open port 53 of %s for all, and port %d between the nodes: UDP and TCP.", added.Addresses[0], j.cfg.Cluster.Listen.Port())
+	s.add("Install Leeward there, run \"leeward join\", and paste this secret line:\n%s", j.Result.Line)
+	return nil
+}
+
+// addAddresses adds the steps that give name servers new addresses outside Leeward.
+func (j *job) addAddresses(s *steps, hosts []string, addresses []netip.Addr) {
+	var atHoster, glue []string
+	for _, host := range hosts {
+		lines := util.Map(addresses, func(a netip.Addr) string { return formLine(addressRecord(host, 0, a)) })
+		if z := j.zoneOf(host); z == nil {
+			atHoster = append(atHoster, lines...)
+		} else if slices.ContainsFunc(nameServers(z), func(r edit.Record) bool { return dns.IsSubDomain(z.Origin, r.Data) }) {
+			glue = append(glue, lines...)
+		}
+	}
+	s.addList("At the DNS hoster, give the name server these records, and no others (at Cloudflare: DNS only):", atHoster)
+	s.addList("At the registrar, give the name server these glue records, and no others:", glue)
+}
+
+// formLine returns a record as a hoster's form shows it.
+func formLine(r edit.Record) string {
+	return strings.TrimSpace(fmt.Sprintf("%s   %s   %s", strings.TrimSuffix(r.Name, "."), zones.TypeName(r.Type), r.Content()))
+}
+
+// delegationsOf returns the NS records that a node has, or would have, in all zones.
+func (j *job) delegationsOf(name string) (list []edit.Record) {
+	for _, z := range j.zones {
+		if r, ok := j.nameServerLike(z, name); ok {
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+func targetsOf(records []edit.Record) []string {
+	return distinct(util.Map(records, func(r edit.Record) string { return r.Data }))
+}
+
+func (j *job) stepsOfAdd(added server) error {
+	var s steps
+	j.addSync(&s, j.otherThan(j.cfg.Node.Name, added.Name))
+	if !j.runs(added.Name) {
+		if err := j.addJoin(&s, added); err != nil {
+			return err
+		}
+	}
+	j.addElsewhere(&s)
+
+	delegations := j.delegationsOf(added.Name)
+	j.addAddresses(&s, targetsOf(delegations), added.Addresses)
+	s.addList("Where the DNS hoster or registrar has NS records for these zones, add:", util.Map(delegations, formLine))
+	if len(delegations) == 0 {
+		s.add("No name server is named after its node, so add %s to the NS records yourself.", added.Name)
+	}
+
+	j.Printf("%s is the node %s. It answers queries and probes your servers, and gets no visitors.\n", added.Addresses[0], added.Name)
+	j.print(s)
+	return nil
+}
+
+func (j *job) stepsOfReplace(m move) error {
+	var s steps
+	name := m.next.Name
+	hasJoined := slices.ContainsFunc(j.status.Members, func(member api.Member) bool {
+		at, _ := netip.ParseAddrPort(member.Address) // an invalid address is not the new one
+		return member.Name == name && isLiving(member) && slices.Contains(m.next.Addresses, at.Addr())
+	})
+
+	j.addSync(&s, j.otherThan(j.cfg.Node.Name, name))
+	switch {
+	case name == "" || name == j.cfg.Node.Name:
+	case hasJoined:
+		j.addSync(&s, []string{name})
+	default:
+		j.addHandOver(&s, m)
+		if err := j.addJoin(&s, m.next); err != nil {
+			return err
+		}
+	}
+	j.addElsewhere(&s)
+
+	j.addAddresses(&s, m.hosts, m.next.Addresses)
+	if name != "" && len(m.hosts) == 0 {
+		s.add("If %s is a name server, change its address at the DNS hoster or registrar.", name)
+	}
+	if len(m.moved(m.old.Addresses)) > 0 && !m.isOld(m.next.Addresses[0]) {
+		s.add("Keep the old web server running until it gets no more visitors.")
+	}
+	j.print(s)
+	j.printRemaining(m)
+	return nil
+}
+
+// addHandOver adds the steps on the old host. Two nodes with one name cannot run together.
+func (j *job) addHandOver(s *steps, m move) {
+	name, old := m.next.Name, m.old.Addresses[0]
+	if slices.ContainsFunc(j.zones, func(z *change.Zone) bool { return z.Source == "follow" && j.homeOf(z) == name }) && j.runs(name) {
+		s.add("To keep the comments in the zone files, copy /etc/leeward/zones from %s to the new host.", old)
+	}
+	s.add("On %s, if it still runs: systemctl disable --now leeward\n"+
+		"   If that host stays, and only its address changes, run \"leeward sync\" there instead of this and join.", old)
+}
+
+func (j *job) stepsOfRemove(m move) error {
+	var s steps
+	name := m.old.Name
+	runs := j.runs(name)
+	if runs {
+		j.addSync(&s, j.otherThan(j.cfg.Node.Name))
+	} else {
+		j.addSync(&s, j.otherThan(j.cfg.Node.Name, name))
+	}
+	if d := j.status.Dynamic; name != "" && d != nil && !d.Majority {
+		s.add("To take changes from the console and the API without %s, run here: leeward recover", name)
+	}
+	j.addElsewhere(&s)
+
+	if name != "" {
+		s.addList("At the DNS hoster or registrar, remove these records if they exist:", m.outsideRecords(j.delegationsOf(name)))
+	}
+	if runs {
+		s.add("Wait until resolvers have forgotten them: for their TTL, or two days after a change at a registrar.")
+		if d := j.status.Dynamic; d != nil && d.Leader == name {
+			s.add("Wait until leeward status no longer says that %s decides the dynamic updates.", name)
+		}
+		s.add("On %s, run: systemctl disable --now leeward", name)
+		s.add("Repeat this command here, to take %s out of the configuration: %s", name, j.again)
+	}
+
+	j.print(s)
+	if name != "" && len(j.listed()) == 2 {
+		j.Printf("warning: with one node there is no failover, and some registries require two name servers\n")
+	}
+	j.printRemaining(m)
+	return nil
+}
+
+// outsideRecords returns the records that lead resolvers to the old server, those of the delegations first.
+func (m move) outsideRecords(delegations []edit.Record) (lines []string) {
+	for _, z := range m.zones {
+		isOwn := func(r edit.Record) bool { return slices.Contains(m.hosts, r.Data) }
+		delegations = append(delegations, util.Filter(nameServers(z), isOwn)...)
+	}
+
+	lines = util.Map(delegations, formLine)
+	for _, host := range targetsOf(delegations) {
+		for _, a := range m.old.Addresses {
+			lines = append(lines, formLine(addressRecord(host, 0, a)))
+		}
+	}
+	return lines
+}
+
+// printRemaining lists the places that still have an old address.
+func (j *job) printRemaining(m move) {
+	lines := util.Map(m.remaining(), formLine)
+	text, _ := os.ReadFile(j.File) // the job has just read it
+	staysListed := m.isRemoval() && j.runs(m.old.Name)
+	for i, line := range strings.Split(string(text), "\n") {
+		isMention := func(a netip.Addr) bool { return m.to[a] != a && mentionsAddress(line, a) }
+		if !staysListed && slices.ContainsFunc(m.old.Addresses, isMention) {
+			lines = append(lines, fmt.Sprintf("%s, line %d", j.File, i+1))
+		}
+	}
+
+	if len(lines) > 0 {
+		j.Printf("These still have the old address. Change them yourself before you give it up:%s\n", listOf(lines))
+	}
+}

@@ -1,0 +1,283 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/node/share"
+	"leeward/cmd/leeward/internal/state"
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/internal/util"
+)
+
+// SyncOptions are the choices of the user.
+type SyncOptions struct {
+	From    string                      // name or address of a node; "": the one with the newest settings
+	Confirm func(question string) error // returns nil if the user agrees
+}
+
+// Sync fetches the settings of another node, and keeps the lines that are for this host only.
+//
+//	this host's settings are    then
+//	the same                    nothing changes
+//	older                       they are replaced
+//	newer                       nothing changes; if the user has named the node, as in the next row
+//	edited, like the others     they are replaced if the user agrees, and kept as NAME.old
+func Sync(ctx context.Context, h change.Host, o SyncOptions) error {
+	cfg, err := load(h)
+	if err != nil {
+		return err
+	}
+	peers, err := peersNamed(cfg, o.From)
+	if err != nil {
+		return err
+	}
+
+	answers, err := share.Ask(ctx, cfg, peers, share.Request{Digest: share.SettingsOf(cfg).Digest()})
+	if err != nil {
+		return err
+	}
+	from, err := source(h, answers)
+	if err != nil {
+		return err
+	}
+
+	relation := share.Same
+	if !from.Same {
+		relation = historyOf(cfg).Compare(from.History)
+	}
+	if relation == share.Same {
+		return keep(h, cfg, "This host has the same settings as "+from.Node.Name+".")
+	}
+	if relation == share.Newer && o.From == "" {
+		return keep(h, cfg, "This host has newer settings than "+from.Node.Name+`. Run "leeward sync" there.`)
+	}
+
+	s := syncing{Host: h, cfg: cfg, from: from, losesEdit: relation != share.Older, confirm: o.Confirm}
+	return s.take()
+}
+
+func peersNamed(cfg *config.Config, name string) ([]config.ListedNode, error) {
+	peers := share.Peers(cfg)
+	named := util.Filter(peers, func(n config.ListedNode) bool { return name == "" || isCalled(n, name) })
+	if len(peers) == 0 {
+		return nil, change.Refuse("cluster.nodes has no other node")
+	}
+	if len(named) == 0 {
+		names := util.Map(peers, func(n config.ListedNode) string { return n.Name })
+		return nil, change.Refuse("%q is not another node%s", util.Cut(name), util.Allowed(names))
+	}
+	return named, nil
+}
+
+// isCalled reports whether a word is the name of a node, or one of its addresses.
+func isCalled(n config.ListedNode, word string) bool {
+	a, _ := netip.ParseAddr(word) // an invalid address is not listed
+	return strings.EqualFold(n.Name, word) || slices.Contains(n.Addresses, a)
+}
+
+// historyOf returns the history of this host, which ends with the files as they are now.
+func historyOf(cfg *config.Config) share.History {
+	kept, _ := state.Directory(cfg.State.Directory).SettingsHistory() // without it, the user is asked
+	return share.History(kept).With(share.SettingsOf(cfg).Digest(), time.Now())
+}
+
+// source returns the answer with the newest settings, or else one with the same. It prints which nodes were left out.
+func source(h change.Host, answers []share.Answer) (*share.Answer, error) {
+	newest, err := share.Newest(answers)
+	if err != nil {
+		return nil, change.Refuse("nothing was changed: %w. Name the one that is right: leeward sync NODE", err)
+	}
+
+	var reasons []string
+	hasUnusedEdit := false
+	for i, a := range answers {
+		if a.Same && newest == nil {
+			newest = &answers[i]
+		}
+		if !a.Same && a.Settings == nil {
+			reasons = append(reasons, a.WhyNoSettings())
+			hasUnusedEdit = hasUnusedEdit || a.Refusal == share.NotLoaded
+		}
+	}
+	if newest == nil || hasUnusedEdit {
+		return nil, errors.New("nothing was changed: " + strings.Join(reasons, "\n"))
+	}
+
+	for _, reason := range reasons {
+		h.Printf("not compared: %s\n", reason)
+	}
+	return newest, nil
+}
+
+// keep leaves the files as they are, and makes sure that the server uses them.
+func keep(h change.Host, cfg *config.Config, why string) error {
+	err := h.CatchUp(cfg)
+	if h.Result.Changed {
+		h.Printf("The server has now loaded the files of this host.\n")
+	}
+	if err == nil {
+		h.Printf("%s\n", why)
+	}
+	return err
+}
+
+// syncing replaces the settings of this host.
+type syncing struct {
+	change.Host
+	cfg       *config.Config
+	from      *share.Answer
+	losesEdit bool // this host has an edit that the other lacks
+	confirm   func(question string) error
+}
+
+func (s syncing) take() error {
+	files, err := s.files()
+	if err != nil {
+		return change.Refuse("nothing was changed: %w", err)
+	}
+
+	review := func(next *config.Config) error { return s.review(next, files[1:]) }
+	if err := s.Commit(change.Plan{Config: s.cfg, Settings: files, Review: review}); err != nil {
+		return err
+	}
+	if err := s.CatchUp(s.cfg); err != nil { // an earlier edit may still need a new process
+		return err
+	}
+	s.Printf("This host now has the settings of %s.\n", s.from.Node.Name)
+	if s.losesEdit {
+		s.Printf("The replaced files are kept as NAME.old.\n")
+	}
+	return nil
+}
+
+// files returns the configuration, followed by its secret files.
+func (s syncing) files() ([]change.File, error) {
+	main, err := change.ReadFile(s.File)
+	if err != nil {
+		return nil, err
+	}
+	if main.Text, err = edit.WithHostOnly(s.from.Settings.Text, main.Text); err != nil {
+		return nil, fmt.Errorf("cannot keep the lines for this host: %w. Correct it here or on %s", err, s.from.Node.Name)
+	}
+	main.KeepOld = s.losesEdit
+
+	files := []change.File{main}
+	for _, name := range slices.Sorted(maps.Keys(s.from.Settings.Secrets)) {
+		if !filepath.IsLocal(name) {
+			return nil, fmt.Errorf("%s has sent the file %q, which is outside the configuration", s.from.Node.Name, name)
+		}
+		f, err := change.ReadFile(filepath.Join(filepath.Dir(s.File), name))
+		if err != nil {
+			return nil, err
+		}
+		f.Text, f.IsSecret = s.from.Settings.Secrets[name], true
+		f.KeepOld = s.losesEdit || s.isUnrelated(f)
+		files = append(files, f)
+	}
+	return files, nil
+}
+
+// isUnrelated reports whether a secret file would replace a file that is no secret of the present settings.
+func (s syncing) isUnrelated(f change.File) bool {
+	_, isSecret := s.cfg.Source.SecretFiles()[f.Path]
+	return f.Exists() && !isSecret
+}
+
+// review refuses settings that are meant for another host, and asks before it accepts those that may do harm.
+func (s syncing) review(next *config.Config, secrets []change.File) error {
+	name := s.from.Node.Name
+	if key := s.foreignKey(next); key != "" {
+		return fmt.Errorf("with the settings of %s, %s would not fit this host. On each host that sets this key, "+
+			"end its line with %q, and reload", name, key, strings.TrimSpace(share.HostOnly))
+	}
+	named := share.SettingsOf(next).Secrets
+	for sent := range s.from.Settings.Secrets {
+		if _, isNamed := named[sent]; !isNamed {
+			return fmt.Errorf("%s has sent the file %q, which its configuration does not use", name, sent)
+		}
+	}
+
+	var reasons []string
+	if s.losesEdit {
+		reasons = append(reasons, "This host has an edit that "+name+" lacks, and would lose it.")
+	}
+	for _, program := range programsOf(next) {
+		if !slices.Contains(programsOf(s.cfg), program) {
+			reasons = append(reasons, "This host would run: "+program)
+		}
+	}
+	if next.Process.User != s.cfg.Process.User {
+		reasons = append(reasons, "The server would run as another user.")
+	}
+	for _, f := range util.Filter(secrets, s.isUnrelated) {
+		if f.Changes() {
+			reasons = append(reasons, "It would replace "+f.Path+", which is no secret file of this host.")
+		}
+	}
+
+	if len(reasons) == 0 {
+		return nil
+	}
+	s.Printf("%s\n", strings.Join(reasons, "\n"))
+	return s.confirm("Take the settings of " + name + "?")
+}
+
+// foreignKey returns a key whose new value would turn this node into another one, or "".
+func (s syncing) foreignKey(next *config.Config) string {
+	isNewTo := func(old []netip.AddrPort, a netip.AddrPort) bool {
+		isLocal := s.Has(a.Addr()) || a.Addr().IsUnspecified() || a.Addr().IsLoopback()
+		return !isLocal && !slices.ContainsFunc(old, func(o netip.AddrPort) bool { return o.Addr() == a.Addr() })
+	}
+	listensElsewhere := func(a netip.AddrPort) bool { return isNewTo(s.cfg.DNS.Listen, a) }
+	advertisesOther := func(a netip.AddrPort) bool {
+		owner, _ := next.Cluster.NodeAt(a.Addr())
+		return owner.Name != next.Node.Name && isNewTo(s.cfg.Cluster.Advertise, a)
+	}
+
+	switch {
+	case next.Cluster == nil || !next.IsListed():
+		return "cluster.nodes"
+	case next.Node.Name != s.cfg.Node.Name:
+		return "node.name"
+	case slices.ContainsFunc(next.DNS.Listen, listensElsewhere):
+		return "dns.listen"
+	case slices.ContainsFunc(next.Cluster.Advertise, advertisesOther):
+		return "cluster.advertise"
+	case isNewTo([]netip.AddrPort{s.cfg.Cluster.Listen}, next.Cluster.Listen):
+		return "cluster.listen"
+	case !slices.Equal(next.Cluster.Key, s.cfg.Cluster.Key):
+		return "cluster.key_file"
+	}
+	return ""
+}
+
+// programsOf returns the command lines that a node with a configuration runs.
+func programsOf(cfg *config.Config) (lines []string) {
+	commands := [][]string{
+		cfg.Zones.Verify.Command,
+		cfg.Incidents.Exec,
+		cfg.Process.Hooks.Ready,
+		cfg.Process.Hooks.Unready,
+		cfg.Check.Command,
+	}
+	for _, named := range cfg.Checks {
+		commands = append(commands, named.Check.Command)
+	}
+
+	for _, command := range commands {
+		if len(command) > 0 {
+			lines = append(lines, fmt.Sprintf("%q", command))
+		}
+	}
+	return lines
+}

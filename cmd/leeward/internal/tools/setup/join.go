@@ -1,0 +1,307 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/cmd/leeward/internal/node/share"
+	"leeward/cmd/leeward/internal/serving/follow"
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/internal/util"
+	"leeward/zones"
+)
+
+// Join installs the files of a secret line or, if they were copied, those in the directory. A host that is set up keeps
+// its settings. A new one gets the newest settings of the other nodes, which may be newer than the line.
+func (h Installer) Join(ctx context.Context, in *os.File, copied bool) error {
+	if copied {
+		return h.joinAgain(ctx, nil)
+	}
+
+	files, err := readLine(in, h.Out)
+	if err != nil {
+		return err
+	}
+	files, isOld := withoutDate(files)
+	if h.isSetUp() {
+		return h.joinAgain(ctx, files)
+	}
+
+	peers, err := h.askPeers(ctx, files)
+	if err == nil {
+		files, err = newestFiles(files, isOld, peers)
+	}
+	if err != nil {
+		return err
+	}
+
+	for _, f := range files[1:] {
+		if f.Name != keyName && h.text(f.Name) != f.Text { // left from an earlier configuration
+			h.replaces = append(h.replaces, f.Name)
+		}
+	}
+	return h.install(ctx, files, peers)
+}
+
+// joinAgain completes a host that has a configuration. line may be nil.
+func (h Installer) joinAgain(ctx context.Context, line []file) error {
+	files, err := readShared(h.directory())
+	if err != nil {
+		return err
+	}
+
+	differs := false
+	for _, f := range line {
+		isEqual := share.Comparable(h.text(f.Name)) == share.Comparable(f.Text)
+		switch {
+		case h.isFree(f) && strings.Contains(files[0].Text, filepath.Base(f.Name)):
+			files = append(files, f)
+		case f.Name == keyName && !isEqual:
+			return change.Refuse("nothing was changed: %s was edited, or belongs to another cluster, or the gossip key "+
+				"has changed since the line was printed. See docs/running/cluster.md", h.File)
+		case !isEqual:
+			differs = true
+		}
+	}
+	if differs {
+		h.Printf("This host keeps its settings, which differ from the line. To fetch the newest: leeward sync\n")
+	}
+
+	peers, err := h.askPeers(ctx, files)
+	if err != nil {
+		return err
+	}
+	return h.install(ctx, files, peers)
+}
+
+// askPeers asks the other nodes for their settings, and how they see this host. Behind NAT, that may include this host.
+func (h Installer) askPeers(ctx context.Context, files []file) ([]share.Answer, error) {
+	cfg, err := h.try(files)
+	if err != nil {
+		return nil, change.Refuse("nothing was changed: %w", err)
+	}
+	own := share.SettingsOf(cfg)
+	own.Text = files[0].Text // try has changed its absolute paths
+
+	isOther := func(n config.ListedNode) bool { return !slices.ContainsFunc(n.Addresses, h.Has) }
+	request := share.Request{Digest: own.Digest()}
+	return share.Ask(ctx, cfg, util.Filter(cfg.Cluster.Nodes, isOther), request)
+}
+
+// newestFiles returns the files for a new host. The first row that fits applies:
+//
+//	another node                         the host gets
+//	hands out its settings               these
+//	has the settings of the line         the line
+//	has others, and keeps them           an error
+//	is silent, or too old to be asked    the line, unless it is older than a day
+func newestFiles(line []file, isOld bool, peers []share.Answer) ([]file, error) {
+	newest, err := share.Newest(peers)
+	if err != nil {
+		return nil, change.Refuse("nothing was changed: %w. First run leeward sync on one of them", err)
+	}
+	if newest != nil {
+		return withSettings(line, *newest.Settings)
+	}
+	if slices.ContainsFunc(peers, func(a share.Answer) bool { return a.Same }) {
+		return line, nil
+	}
+
+	for _, a := range peers {
+		if a.Err == nil {
+			return nil, change.Refuse("nothing was changed: %s has other settings than the secret line. %s\n"+
+				"This host cannot fetch them: %s", a.Node.Name, printAgain, a.WhyNoSettings())
+		}
+	}
+	if isOld {
+		return nil, change.Refuse("the secret line is older than a day, and may lack later edits. %s", printAgain)
+	}
+	return line, nil
+}
+
+// withSettings returns the files of a line with newer settings. It omits those that these no longer name.
+func withSettings(line []file, s share.Settings) ([]file, error) {
+	files := []file{{configName, s.Text, line[0].Mode}}
+	for _, name := range slices.Sorted(maps.Keys(s.Secrets)) {
+		if !filepath.IsLocal(name) || name == configName {
+			return nil, fmt.Errorf("nothing was changed: another node has sent %q as a secret file", name)
+		}
+		files = append(files, file{name, s.Secrets[name], secret})
+	}
+
+	for _, f := range line[1:] {
+		_, isReplaced := s.Secrets[f.Name]
+		if !isReplaced && strings.Contains(s.Text, strings.TrimSuffix(filepath.Base(f.Name), ".next")) {
+			files = append(files, f)
+		}
+	}
+	return files, nil
+}
+
+// adapt returns the configuration with the lines that this host needs.
+//
+//	this host                                        gets
+//	is seen with an address that it does not have    node, with its name and local address
+//	is behind NAT                                    dns.listen: the default includes the address of systemd-resolved
+//	has another program on 127.0.0.1:53              dns.listen
+func (h Installer) adapt(cfg *config.Config, f file, peers []share.Answer) (string, error) {
+	self, isFound := h.ownEntry(cfg, f)
+	own := ""
+	if name, local, ok := h.behindNAT(peers); ok && (!isFound || !h.Has(self.Local)) {
+		self, isFound = cfg.Cluster.Nodes[max(0, slices.IndexFunc(cfg.Cluster.Nodes, isNamed(name)))], true
+		self.Local = local
+		own = fmt.Sprintf("node: {name: %s, local: %q}%s", edit.Scalar(name), local, share.HostOnly)
+		h.Printf("This host is %s, behind NAT: it has %s, and the others see it as %s.\n", name, local, self.Addresses[0])
+	}
+	if !isFound {
+		return "", h.unknownHost(cfg, peers)
+	}
+
+	listen := util.Map(among(h.Addresses, append([]netip.Addr{self.Local}, self.Addresses...)...), Bracketed)
+	isTaken := isLoopbackTaken()
+	if !isTaken {
+		listen = append(listen, "127.0.0.1")
+	}
+	if (isTaken || self.Local.IsValid()) && !edit.NewYAML(f.Text).Has("dns.listen") {
+		own += fmt.Sprintf(`dns: {listen: ["%s:53"]}`, strings.Join(listen, `:53", "`)) + share.HostOnly
+	}
+
+	if own == "" {
+		return f.Text, nil
+	}
+	return edit.WithHostOnly(f.Text, own)
+}
+
+func isNamed(name string) func(config.ListedNode) bool {
+	return func(n config.ListedNode) bool { return n.Name == name }
+}
+
+// ownEntry returns the entry of this host in cluster.nodes. A new file may have the node.name of another host, so then
+// the entry needs an address of this one.
+func (h Installer) ownEntry(cfg *config.Config, f file) (config.ListedNode, bool) {
+	for _, n := range util.Filter(cfg.Cluster.Nodes, isNamed(cfg.Node.Name)) {
+		return n, !h.isFree(f) || h.Has(n.Local) || slices.ContainsFunc(n.Addresses, h.Has)
+	}
+	return config.ListedNode{}, false
+}
+
+// behindNAT reports whether another node knows this host by an address that it does not have.
+func (h Installer) behindNAT(peers []share.Answer) (name string, local netip.Addr, ok bool) {
+	for _, a := range peers {
+		if a.Name != "" && a.Name != a.Node.Name && !h.Has(a.Seen) {
+			return a.Name, a.From, true
+		}
+	}
+	return "", netip.Addr{}, false
+}
+
+func (h Installer) unknownHost(cfg *config.Config, peers []share.Answer) error {
+	var listed []netip.Addr
+	for _, n := range cfg.Cluster.Nodes {
+		listed = append(listed, n.Addresses...)
+	}
+	address := "ADDRESS"
+	for _, a := range util.Filter(peers, func(a share.Answer) bool { return a.Seen.IsValid() }) {
+		address = a.Seen.String()
+	}
+
+	return fmt.Errorf("cannot tell which entry of cluster.nodes is this host: they have %v, and it has %v.\n"+
+		"On a node that runs, add this host with \"leeward node add %s\", or let it replace a server with "+
+		"\"leeward node replace OLD %[3]s\". Then repeat this command.\n"+
+		"If NAT gives this host another address when it sends, write it there as PUBLIC,PRIVATE",
+		listed, util.Filter(h.Addresses, netip.Addr.IsGlobalUnicast), address)
+}
+
+// isLoopbackTaken reports whether another program than the service has port 53 of 127.0.0.1.
+func isLoopbackTaken() bool {
+	l, err := net.Listen("tcp", "127.0.0.1:53")
+	if err == nil {
+		l.Close()
+	}
+	return errors.Is(err, syscall.EADDRINUSE) && hasService() && systemctl("is-active") != nil
+}
+
+// lostZones returns the zone files that this node had before it was reinstalled, from the copies of another node.
+//
+//	this host                          the other nodes       result
+//	any                                have another key      error
+//	has configuration and zone files   any                   none
+//	lacks either                       have equal copies     these; for a new standby, none
+//	lacks either                       have unequal copies   error, because serials do not tell which is newer
+//	lacks either                       have a private copy   error, unless the configuration keeps it private
+//	lacks either                       none answers          error, unless the host has zone files, or is a configured standby
+func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []file) ([]file, error) {
+	self, err := share.Dialer(cfg)
+	if err != nil {
+		return nil, err
+	}
+	present, _ := filepath.Glob(filepath.Join(cfg.Zones.Directory, "*.zone"))
+	hasZones := slices.ContainsFunc(present, func(path string) bool { return path != h.path(exampleZone) })
+	complete := hasZones && !h.isFree(files[0]) || slices.ContainsFunc(files, file.isZone) || cfg.Zones.Directory == ""
+	isPrimary := cfg.Cluster.Nodes[0].Name == cfg.Node.Name
+
+	var silent []error
+	var found []*zones.Zone
+	same := func(a, b *zones.Zone) bool { return a.Digest() == b.Digest() }
+	entries := derive.Private(cfg)
+	isPublic := func(origin zones.Name) bool { _, listed := entries[origin]; return !listed }
+	from := ""
+	for i, n := range cfg.Cluster.Nodes {
+		for _, a := range util.Filter(n.Addresses, func(netip.Addr) bool { return n.Name != cfg.Node.Name }) {
+			at := netip.AddrPortFrom(a, cfg.Cluster.Listen.Port())
+			conn, err := self.DialDNSAt(ctx, n.Name, at)
+			if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
+				silent = append(silent, fmt.Errorf("port %d of the %s (%s) does not answer: start Leeward there, "+
+					"and open the port for UDP and TCP", at.Port(), role(i), a))
+				continue
+			} else if err != nil {
+				return nil, fmt.Errorf("%s: %w.\nIf Leeward runs there, run leeward join here. %s", at, err, printAgain)
+			}
+			if conn.Close(); complete {
+				return nil, nil
+			}
+
+			copies, private, err := follow.OwnCopies(ctx, follow.Options{Node: cfg.Node.Name, Cluster: self}, n.Name, at)
+			if err != nil && (isPrimary || !errors.Is(err, follow.ErrNoList)) {
+				silent = append(silent, fmt.Errorf("cannot fetch the zones from %s: %w", n.Name, err))
+				continue
+			} else if from != "" && !slices.EqualFunc(found, copies, same) {
+				return nil, fmt.Errorf("%s and %s have different copies of this node's zones. "+
+					"Stop Leeward on the one that has missed edits, repeat the command, and start it again", from, n.Name)
+			}
+			if open := util.Filter(private, isPublic); len(open) > 0 {
+				return nil, fmt.Errorf("zone %s is private, but the files do not have it in zones.private. %s",
+					open[0].Bare(), printAgain)
+			}
+			found, from = copies, n.Name
+			break
+		}
+	}
+	if from != "" {
+		dir, err := filepath.Rel(h.directory(), cfg.Zones.Directory)
+		return util.Map(found, func(z *zones.Zone) file { return fileOf(z, dir) }), err
+	} else if complete || hasZones || !isPrimary && !h.isFree(files[0]) {
+		return nil, nil
+	}
+	return nil, errors.Join(silent...)
+}
+
+func role(node int) string { return []string{"primary", "standby"}[min(node, 1)] }
+
+func fileOf(z *zones.Zone, dir string) file {
+	lines := util.Map(slices.Collect(z.All()), zones.Record.String)
+	name := strings.ReplaceAll(z.Origin().Bare(), "/", "_") + ".zone"
+	return file{filepath.Join(dir, name), fmt.Sprintf("$ORIGIN %s\n%s\n", z.Origin(), strings.Join(lines, "\n")), public}
+}

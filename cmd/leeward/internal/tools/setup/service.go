@@ -1,0 +1,267 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/node/share"
+	"leeward/cmd/leeward/internal/state"
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/internal/release"
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// hasService reports whether systemd runs, and has Leeward's unit.
+func hasService() bool {
+	_, err := os.Stat("/run/systemd/system")
+	return err == nil && systemctl("cat") == nil
+}
+
+func systemctl(args ...string) error {
+	if out, err := exec.Command("systemctl", append(args, "leeward")...).CombinedOutput(); err != nil {
+		log, _ := exec.Command("journalctl", "--quiet", "--identifier=leeward", "--lines=2", "--output=cat").Output()
+		return fmt.Errorf("systemctl %s: %w\n%s%sCorrect this, and repeat the command", args[0], err, out, log)
+	}
+	return nil
+}
+
+const (
+	patience = 25 * time.Second // for a new node to hear the others, fetch its zones, and probe the servers
+	steady   = 4 * time.Second  // a member that has joined over TCP counts as alive for 3 s, even without UDP
+)
+
+// untestedFile exists from a change until a test message has reached all targets.
+const untestedFile = ".notify-untested"
+
+// Start makes sure that the service runs with the present files, and prints what works and what does not. If the files
+// were copied, the other hosts may come later.
+func (h Installer) Start(ctx context.Context, copied bool) error {
+	if !hasService() {
+		h.Printf("This host has no systemd service. Start the server: leeward serve --last-good\n")
+		return nil
+	}
+	cfg, err := h.load(h.directory())
+	if err != nil {
+		return err
+	}
+	server := change.Server(cfg)
+	server.ForTerminal()
+	if err := h.run(server); err != nil {
+		return err
+	}
+
+	_ = os.Remove(h.path(state.NewFile)) // the server has read it
+	if h.Result.Changed && len(cfg.Incidents.Webhooks) > 0 {
+		if err := os.WriteFile(h.path(untestedFile), nil, public); err != nil {
+			return err
+		}
+	}
+
+	r, status, err := h.awaitHealth(ctx, server, cfg, copied)
+	if err != nil {
+		return err
+	}
+	err = cmp.Or(testFromOutside(ctx, cfg, status, &r), h.testNotifications(server, &r))
+	h.Result.Failed, h.Result.Waiting = r.failed, util.NotNil(r.waiting)
+	h.Printf("%s", r.text)
+	return err
+}
+
+// run enables and starts the service. It reloads or restarts it only if it runs with other files.
+func (h Installer) run(server *admin.Client) error {
+	for _, step := range []struct{ test, command string }{{"is-enabled", "enable"}, {"is-active", "start"}} {
+		if systemctl(step.test) != nil {
+			h.Result.Changed = true
+			if err := systemctl(step.command); err != nil {
+				return err
+			}
+		}
+	}
+
+	for _, command := range []string{"reload", "restart"} {
+		// A server that does not answer may have another socket. An earlier release does not say whether it is outdated.
+		status, err := server.BriefStatus()
+		if err == nil && !status.ConfigOutdated && !release.Lacks(status.Version, release.Sync) {
+			return nil
+		}
+
+		h.Result.Changed = true
+		if failed := systemctl(command); failed != nil && (err == nil || command == "restart") {
+			return failed
+		}
+	}
+	return nil
+}
+
+// awaitHealth repeats the tests until they have passed for a while, or the time is over.
+func (h Installer) awaitHealth(
+	ctx context.Context, server *admin.Client, cfg *config.Config, copied bool,
+) (r report, status api.Status, err error) {
+	waiting, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+
+	var lastFailure report
+	bad := time.Now()
+	for now := range util.NowAndEvery(waiting, time.Second/2) {
+		if status, err = server.Status(); err != nil {
+			return r, status, err
+		}
+
+		isAlone := len(status.Members) < 2
+		r = h.test(ctx, cfg, status, copied && isAlone && len(status.Zones) == 0)
+		switch {
+		case r.failed:
+			bad, lastFailure = now, r
+		case !isAlone && len(status.Services) == 0:
+			bad, lastFailure = now, report{}
+		case isAlone || now.Sub(bad) >= steady:
+			return r, status, nil
+		}
+	}
+
+	if lastFailure.failed { // the tests have not passed for long enough since
+		r = lastFailure
+	}
+	return r, status, nil
+}
+
+// testFromOutside lets the other nodes query this one, because its firewall does not apply to its own queries.
+func testFromOutside(ctx context.Context, cfg *config.Config, status api.Status, r *report) error {
+	peers := util.Filter(share.Peers(cfg), func(n config.ListedNode) bool { return isAlive(status, n.Name) })
+	if len(peers) == 0 || len(status.Zones) == 0 {
+		return nil
+	}
+	answers, err := share.Ask(ctx, cfg, peers, share.Request{Zones: zoneNames(status)})
+
+	isTested := false
+	for _, a := range answers {
+		for _, t := range a.Ports {
+			isTested = true
+			r.add(t.Problem == "", "port 53 of this host (%s), asked by %s, %s", t.Address, a.Node.Name, cmp.Or(t.Problem, "answers"))
+		}
+	}
+	if !isTested {
+		r.text += "Not tested: whether other hosts reach port 53 of this one. To test it: leeward check --delegation ZONE\n"
+	}
+	return err
+}
+
+func (h Installer) testNotifications(server *admin.Client, r *report) error {
+	if _, err := os.Stat(h.path(untestedFile)); err != nil {
+		return nil
+	}
+
+	var sent api.NotifyTest
+	if err := server.Do("POST", "/v1/notify/test", nil, &sent); err != nil {
+		return err
+	}
+	allSent := true
+	for _, t := range sent.Targets {
+		r.add(t.Error == "", "test message to %s: %s", t.Name, cmp.Or(t.Error, "sent"))
+		allSent = allSent && t.Error == ""
+	}
+
+	if !allSent {
+		return nil
+	}
+	return os.Remove(h.path(untestedFile))
+}
+
+type report struct {
+	text    string
+	failed  bool
+	waiting []string // nodes that have not joined
+}
+
+func (r *report) add(ok bool, format string, args ...any) {
+	word := "ok     "
+	if !ok {
+		word, r.failed = "FAILED ", true
+	}
+	r.text += word + fmt.Sprintf(format, args...) + "\n"
+}
+
+func isAlive(status api.Status, node string) bool {
+	return slices.ContainsFunc(status.Members, func(m api.Member) bool { return m.Name == node && m.State == "alive" })
+}
+
+func zoneNames(status api.Status) []string {
+	return util.Map(status.Zones[:min(len(status.Zones), share.MostZones)], func(z api.Zone) string { return z.Origin })
+}
+
+// test queries each node that has joined, and reports the zones and the verdicts on the servers. A standby may always
+// come later than the primary, and with isFirst the primary may.
+func (h Installer) test(ctx context.Context, cfg *config.Config, status api.Status, isFirst bool) (r report) {
+	for i, n := range cfg.Cluster.Nodes {
+		hasJoined := slices.ContainsFunc(status.Members, func(m api.Member) bool { return m.Name == n.Name })
+		switch {
+		case !hasJoined && (i > 0 || isFirst):
+			r.waiting = append(r.waiting, n.Name)
+		case !isAlive(status, n.Name):
+			r.add(false, "port %d of the %s (%s) does not answer: open it for UDP and TCP on both hosts",
+				cfg.Cluster.Listen.Port(), role(i), n.Addresses[0])
+		case !isFirst:
+			h.testPort(ctx, &r, role(i), n, status)
+		}
+	}
+	if isFirst {
+		r.text += "This host waits for the primary, and has tested nothing yet.\n"
+		return r
+	}
+
+	for _, z := range util.Filter(status.Zones, func(z api.Zone) bool { return z.Error != "" }) {
+		r.add(false, "%s", z.Error)
+	}
+	for _, s := range status.Services {
+		check, _, _ := strings.Cut(s.Check, " ") // without its settings
+		r.add(s.Measured == steering.Up, "%s at %s: %s", check, s.Address, s.Reason)
+	}
+	for _, problem := range status.Problems {
+		if strings.Contains(problem, "only a redirect") {
+			r.text += "warning: " + problem + "\n"
+		}
+	}
+
+	r.text += checkAdvice(status.Services)
+	return r
+}
+
+func (h Installer) testPort(ctx context.Context, r *report, role string, n config.ListedNode, status api.Status) {
+	isSelf := n.Name == status.Node
+	if isSelf && n.Local.IsValid() { // NAT may not lead back to this host
+		n.Addresses = []netip.Addr{n.Local}
+	}
+
+	for _, a := range n.Addresses {
+		problem := share.TestPort(ctx, a, zoneNames(status))
+		if problem != "" && isSelf && !h.Has(a) {
+			problem = "does not answer: this host does not have that address"
+		}
+		r.add(problem == "", "port 53 of the %s (%s) %s", role, a, cmp.Or(problem, "answers this host"))
+	}
+}
+
+// checkAdvice returns what the user should know about the check of the web servers, or "".
+func checkAdvice(services []api.Service) string {
+	switch {
+	case len(services) == 0:
+		return "No web server was tested: this node has no zone with a check.\n"
+	case !strings.HasPrefix(services[0].Check, "http:"):
+		return ""
+	case slices.ContainsFunc(services, func(s api.Service) bool { return s.Measured == steering.Down }):
+		return "After a redirect to HTTPS, the check needs a certificate. If the site has none\n" +
+			"yet, remove redirects=follow from the primary's zone file until it has one.\n"
+	}
+	return "If the site uses HTTPS, change http to https: leeward add https://NAME\n"
+}

@@ -1,0 +1,163 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/node/sockets"
+	"leeward/cmd/leeward/internal/output"
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/manage"
+)
+
+const howFilesChange = `
+
+The command shows the change, checks it, and applies it. Comments and other settings stay. If a step fails, the files
+are as before. Running it again changes nothing.`
+
+func addCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "add URL",
+		Short: "Add a web site to the failover, or change its check",
+		Long: `Try the URL on each server, add the site's name to the zone, and print the record for your DNS hoster.
+
+The site gets the same primary and standby as your other sites. It may be in another domain. For a site that Leeward
+has already, the URL replaces that of its check.` + howFilesChange,
+		Example: `  leeward add https://shop.example.com
+  leeward add https://shop.example.org/healthz`,
+		Args: argCount(1, 1),
+	}
+	return editing(cmd, func(ctx context.Context, h change.Host, args []string) error { return manage.Add(ctx, h, args[0]) })
+}
+
+func syncCommand() *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "sync [NODE]",
+		Short: "Fetch the configuration and its secret files from another node",
+		Long: `Fetch the configuration and its secret files from the node with the newest ones, or from NODE. That node needs
+"share_settings: true" in cluster. Lines that end in "# this host only" stay on their host.
+
+The command asks first if this host would lose an edit of its own, or would run a new program.` + howFilesChange,
+		Example: `  leeward sync
+  leeward sync ns1 --yes`,
+		Args: argCount(0, 1),
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "answer all questions with yes")
+
+	return editing(cmd, func(ctx context.Context, h change.Host, args []string) error {
+		o := manage.SyncOptions{From: strings.Join(args, ""), Confirm: func(string) error { return nil }}
+		if !yes {
+			o.Confirm = func(question string) error { return confirm(cmd, question) }
+		}
+		return manage.Sync(ctx, h, o)
+	})
+}
+
+// confirm returns nil if the user answers a question with yes.
+func confirm(cmd *cobra.Command, question string) error {
+	if asJSON, _ := cmd.Flags().GetBool("json"); asJSON || !term.IsTerminal(int(os.Stdin.Fd())) {
+		return errors.New("to agree, repeat the command with --yes")
+	}
+
+	fmt.Fprint(cmd.ErrOrStderr(), question+" [y/N] ")
+	answer, _ := bufio.NewReader(os.Stdin).ReadString('\n') // the end of the input means no
+	if !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
+		return errors.New("you did not agree")
+	}
+	return nil
+}
+
+func nodeCommand() *cobra.Command {
+	const addresses = `
+
+Join the IPv4 and IPv6 addresses of one server with a comma.`
+
+	add := &cobra.Command{
+		Use:   "add ADDRESS",
+		Short: "Add a name server to the cluster",
+		Long: `Add a node to the configuration and to the NS records. Print the secret line for "leeward join" on the new host, and
+the records for your DNS hoster. The node needs no web server, and gets no visitors.` + addresses + howFilesChange,
+		Example: "  leeward node add 203.0.113.30",
+		Args:    argCount(1, 1),
+	}
+	replace := &cobra.Command{
+		Use:   "replace OLD NEW",
+		Short: "Put a new server in the place of another",
+		Long: `Try the checks of all sites on the address NEW, and write it in place of OLD: in the configuration, the sites and the
+name servers. Print the next steps in a safe order. OLD is an address, or the name of a node. It may be dead already.
+Run the command on a node that stays.` + addresses + howFilesChange,
+		Example: "  leeward node replace 198.51.100.20 203.0.113.30",
+		Args:    argCount(2, 2),
+	}
+	remove := &cobra.Command{
+		Use:   "remove SERVER",
+		Short: "Take a server out of the sites and the cluster",
+		Long: `Remove a server from the sites and from the NS records, and print the next steps in a safe order. SERVER is an address,
+or the name of a node. A node that still runs stays in the configuration, until you stop it and repeat the command.
+Run the command on a node that stays.` + howFilesChange,
+		Example: "  leeward node remove 203.0.113.30",
+		Args:    argCount(1, 1),
+	}
+
+	return withSubcommands(&cobra.Command{Use: "node", Short: "Add, replace or remove a server"},
+		editing(add, func(ctx context.Context, h change.Host, args []string) error {
+			return manage.AddNode(ctx, h, args[0])
+		}),
+		editing(replace, func(ctx context.Context, h change.Host, args []string) error {
+			return manage.ReplaceNode(ctx, h, args[0], args[1])
+		}),
+		editing(remove, func(ctx context.Context, h change.Host, args []string) error {
+			return manage.RemoveNode(ctx, h, args[0])
+		}))
+}
+
+// editing completes a command that edits the files of this host.
+func editing(cmd *cobra.Command, do func(context.Context, change.Host, []string) error) *cobra.Command {
+	var file string
+	var asJSON bool
+	configFlag(cmd, &file)
+	jsonFlag(cmd, &asJSON)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return onHost(cmd, file, asJSON, func(h change.Host) error { return do(cmd.Context(), h, args) })
+	}
+	return cmd
+}
+
+func jsonFlag(cmd *cobra.Command, asJSON *bool) {
+	cmd.Flags().BoolVar(asJSON, "json", false, "print JSON, which says whether anything has changed")
+}
+
+// onHost does some work on this host, and prints its result. JSON is printed after an error, too.
+func onHost(cmd *cobra.Command, file string, asJSON bool, do func(change.Host) error) error {
+	file, err := filepath.Abs(file)
+	if err != nil {
+		return err
+	}
+	result := api.SetupResult{Files: []string{}, Waiting: []string{}}
+	h := change.Host{File: file, Load: loadConfig, Addresses: sockets.HostAddresses(), Out: cmd.OutOrStdout(), Result: &result}
+	var text strings.Builder
+	if asJSON {
+		h.Out = &text
+	}
+
+	err = do(h)
+	if err == nil && result.Failed {
+		err = errBad
+	}
+	if asJSON {
+		result.Failed, result.Text = err != nil, text.String()
+		err = errors.Join(err, output.JSON(cmd.OutOrStdout(), result))
+	}
+	return err
+}
