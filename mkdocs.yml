@@ -16,6 +16,7 @@ nav:
       - start/install.md
       - start/one-name.md
       - start/two-servers.md
+      - start/unattended.md
       - start/getting-started.md
       - start/concepts.md
       - start/three-nodes.md

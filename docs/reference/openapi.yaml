@@ -3760,6 +3760,9 @@ components:
           items:
             $ref: '#/components/schemas/Colo'
           type: array
+        config_outdated:
+          description: the configuration files need a reload or a restart
+          type: boolean
         dynamic:
           anyOf:
             - $ref: '#/components/schemas/Dynamic'
@@ -3890,6 +3893,7 @@ components:
         - service_counts
         - left
         - hosters
+        - config_outdated
         - outside
         - beacon
       type: object
