@@ -37,7 +37,9 @@ has already, the URL replaces that of its check.` + howFilesChange,
   leeward add https://shop.example.org/healthz`,
 		Args: argCount(1, 1),
 	}
-	return editing(cmd, func(ctx context.Context, h change.Host, args []string) error { return manage.Add(ctx, h, args[0]) })
+	return editing(cmd, func(ctx context.Context, h change.Host, args []string) error {
+		return manage.Add(ctx, h, args[0])
+	})
 }
 
 func syncCommand() *cobra.Command {
@@ -145,7 +147,8 @@ func onHost(cmd *cobra.Command, file string, asJSON bool, do func(change.Host) e
 		return err
 	}
 	result := api.SetupResult{Files: []string{}, Waiting: []string{}}
-	h := change.Host{File: file, Load: loadConfig, Addresses: sockets.HostAddresses(), Out: cmd.OutOrStdout(), Result: &result}
+	h := change.Host{File: file, Load: loadConfig, Addresses: sockets.HostAddresses(), Out: cmd.OutOrStdout(),
+		Result: &result}
 	var text strings.Builder
 	if asJSON {
 		h.Out = &text

@@ -165,7 +165,8 @@ func nodeKeys() []key {
 		{name: "colo", kind: identifier(), flag: "node-colo",
 			description: "one of `colos`. Without it the node is an observer outside all colos, and with `beacon` an [outpost](../guides/beacon.md#outposts)"},
 		{name: "local", kind: addr(),
-			description: "behind NAT: the address that this host has. It replaces `local` in its entry of `cluster.nodes`"},
+			description: "behind NAT: the address that this host has. It replaces `local` in its entry of " +
+				"`cluster.nodes`"},
 	}
 }
 

@@ -40,7 +40,7 @@ func paceOfInit(t *testing.T) (p pace) {
 	plan, err := initsetup.Parse("example.com", "", []string{"192.0.2.10", "198.51.100.20"})
 	must(err)
 	must(plan.Complete("http://203.0.113.80/", ""))
-	must(plan.Write(io.Discard, dir, nil))
+	must(plan.Write(change.Host{Out: io.Discard, Result: new(api.SetupResult)}, dir))
 
 	find := func(file, pattern string) string {
 		text, err := os.ReadFile(filepath.Join(dir, file))

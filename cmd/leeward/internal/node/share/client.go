@@ -41,7 +41,8 @@ func (a Answer) WhyNoSettings() string {
 	name := a.Node.Name
 	switch {
 	case a.IsSilent():
-		return fmt.Sprintf("%s (%s) does not answer: start Leeward there, and open its gossip port", name, a.Node.Addresses[0])
+		return fmt.Sprintf("%s (%s) does not answer: start Leeward there, and open its gossip port", name,
+			a.Node.Addresses[0])
 	case a.IsOld():
 		return name + " runs a release before 0.6: upgrade it"
 	case a.Err != nil:

@@ -48,7 +48,8 @@ func TestHistoryIsLimited(t *testing.T) {
 }
 
 func TestNewest(t *testing.T) {
-	for versions, want := range map[string]string{"a ab": "ab", "abc a ab": "abc", "ab ac": "", "ab ac abcd": "abcd", "ab cb": "ab"} {
+	for versions, want := range map[string]string{"a ab": "ab", "abc a ab": "abc", "ab ac": "", "ab ac abcd": "abcd",
+		"ab cb": "ab"} {
 		answers := []Answer{{}} // a node that hands out nothing
 		for v := range strings.FieldsSeq(versions) {
 			answers = append(answers, Answer{Reply: Reply{Settings: &Settings{Text: v}, History: historyOf(v)}})

@@ -39,7 +39,8 @@ func TestPort(ctx context.Context, server netip.Addr, zones []string) string {
 func query(ctx context.Context, network string, server netip.Addr, zones []string) string {
 	for _, zone := range zones {
 		question := new(dns.Msg).SetQuestion(dns.Fqdn(zone), dns.TypeSOA)
-		reply, _, err := (&dns.Client{Net: network}).ExchangeContext(ctx, question, netip.AddrPortFrom(server, 53).String())
+		reply, _, err := (&dns.Client{Net: network}).ExchangeContext(ctx, question,
+			netip.AddrPortFrom(server, 53).String())
 		if err != nil {
 			return "does not answer over " + strings.ToUpper(network) + ": open it in the firewall"
 		}

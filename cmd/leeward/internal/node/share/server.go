@@ -120,7 +120,8 @@ func (s *Server) record() (*config.Config, History) {
 	if s.recorded == nil {
 		var err error
 		if s.history, err = s.disk.SettingsHistory(); err != nil {
-			s.log.Warn("cannot load the history of the configuration: leeward sync may ask which is newer", "error", err)
+			s.log.Warn("cannot load the history of the configuration: leeward sync may ask which is newer", "error",
+				err)
 		}
 	}
 

@@ -1,5 +1,5 @@
-// Package share lets the commands on one host fetch the settings of another node, and have it test their port 53. A node
-// only answers: it never takes settings from another one.
+// Package share lets the commands on one host fetch the settings of another node, and have it test their port 53. A
+// node only answers: it never takes settings from another one.
 //
 //	settings.go  what is shared, and which lines are for one host only
 //	history.go   which of two versions is newer
@@ -27,8 +27,8 @@ type Settings struct {
 	Secrets map[string]string `json:"secrets"` // texts by their path in the directory of the configuration
 }
 
-// SettingsOf returns the shared part of a configuration. A secret file belongs to it if it is below the directory of the
-// configuration, and a shared line mentions it.
+// SettingsOf returns the shared part of a configuration. A secret file belongs to it if it is below the directory of
+// the configuration, and a shared line mentions it.
 func SettingsOf(cfg *config.Config) Settings {
 	s := Settings{Text: WithoutHostOnly(textfile.Text(cfg.Source.Text)), Secrets: map[string]string{}}
 	directory, _ := filepath.Abs(filepath.Dir(cfg.Source.File)) // after an error, no file is inside

@@ -166,7 +166,8 @@ func (h Host) checkCopy(p Plan, root string) error {
 func checkMajority(cfg *config.Config) error {
 	status, err := Server(cfg).Status()
 	if err == nil && status.Dynamic != nil && !status.Dynamic.Majority {
-		return errors.New("zones in the API need the voting nodes. Start them or, if they are lost, first run: leeward recover")
+		return errors.New("zones in the API need the voting nodes. Start them or, if they are lost, first run: " +
+			"leeward recover")
 	}
 	return err
 }
@@ -207,7 +208,8 @@ func (h Host) restore(p Plan, undo []func() error, cause error) error {
 	if len(undo) > 0 {
 		h.Out = io.Discard
 		if err := h.apply(p); err != nil {
-			return fmt.Errorf("%w\nThe files are as before, but the server has not loaded them: see leeward status", cause)
+			return fmt.Errorf("%w\nThe files are as before, but the server has not loaded them: see leeward status",
+				cause)
 		}
 	}
 	if errors.Is(cause, errUnsure) {

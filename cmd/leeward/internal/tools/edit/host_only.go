@@ -70,7 +70,8 @@ func (y *YAML) source(c child, column int) string {
 	if rest := y.text[end:y.nextLine(end)]; strings.Contains(rest, "#") {
 		comment = rest[len(strings.TrimRight(rest[:strings.IndexByte(rest, '#')], " \t")):]
 	}
-	return strings.ReplaceAll(y.text[y.start(c.key):end], "\n"+indentOf(c.key), "\n"+strings.Repeat(" ", column)) + comment
+	return strings.ReplaceAll(y.text[y.start(c.key):end], "\n"+indentOf(c.key),
+		"\n"+strings.Repeat(" ", column)) + comment
 }
 
 // insert adds marked lines to the mapping or list at a path: after the child at previous, or else before all.
@@ -100,7 +101,9 @@ func (y *YAML) insert(path, previous, lines string) {
 
 // top returns the first offset at which a key may stand.
 func (y *YAML) top() int {
-	marker := slices.IndexFunc(y.lines[:y.root.Line-1], func(at int) bool { return strings.HasPrefix(y.text[at:], "---") })
+	marker := slices.IndexFunc(y.lines[:y.root.Line-1], func(at int) bool {
+		return strings.HasPrefix(y.text[at:], "---")
+	})
 	return y.lines[marker+1]
 }
 

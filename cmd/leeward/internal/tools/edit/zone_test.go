@@ -22,7 +22,8 @@ func TestZoneFile(t *testing.T) {
 		change Change
 		want   string // "": an error
 	}{
-		{"w A 192.0.2.1 ; was 192.0.2.1\n", Change{a("w", "192.0.2.1"), a("w", "192.0.2.2")}, "w A 192.0.2.2 ; was 192.0.2.1\n"},
+		{"w A 192.0.2.1 ; was 192.0.2.1\n", Change{a("w", "192.0.2.1"), a("w", "192.0.2.2")},
+			"w A 192.0.2.2 ; was 192.0.2.1\n"},
 		{"W\tin\ta\t192.0.2.1 ; x\nv A 192.0.2.3", Change{To: a("w", "192.0.2.2")},
 			"W\tin\ta\t192.0.2.1 ; x\nW\tin\ta\t192.0.2.2\nv A 192.0.2.3\n"},
 		{"w  A 192.0.2.1 ; old\n   A 192.0.2.2\n", Change{From: a("w", "192.0.2.1")}, "; old\nw  A 192.0.2.2\n"},
@@ -30,7 +31,8 @@ func TestZoneFile(t *testing.T) {
 		{"", Change{To: a("w", "192.0.2.2")}, "\n; New.\nw          60 IN A     192.0.2.2\n"},
 		{"$ORIGIN b.example.com.\n", Change{To: a("w", "192.0.2.2")},
 			"$ORIGIN b.example.com.\n\n; New.\nw.example.com. 60 IN A     192.0.2.2\n"},
-		{"t TXT ( \"a; \" ; 1\n \"b; \" ; 2\n c )\n", Change{txt("a; b; c"), txt("a; x; c")}, "t TXT ( \"a; \" ; 1\n \"x; \" ; 2\n c )\n"},
+		{"t TXT ( \"a; \" ; 1\n \"b; \" ; 2\n c )\n", Change{txt("a; b; c"), txt("a; x; c")},
+			"t TXT ( \"a; \" ; 1\n \"x; \" ; 2\n c )\n"},
 		{"t TXT \"a\" \"b\"\n", Change{txt("ab"), txt("a")}, "t TXT \"a\" \n"},
 		{"t TXT a\n", Change{txt("a"), txt(long + "y")}, "t TXT \"" + long + "\" \"y\"\n"},
 		{"$GENERATE 1-2 w$ A 192.0.2.$\n", Change{From: a("w1", "192.0.2.1")}, ""},

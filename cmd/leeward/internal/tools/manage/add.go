@@ -41,10 +41,12 @@ func parseSite(text string) (s site, err error) {
 		return s, change.Refuse("%q is not the URL of a web site (example: https://shop.example.com)", util.Cut(text))
 	}
 	if u.User != nil {
-		return s, change.Refuse("a zone is public, so the URL must not have a password. See named checks in docs/guides/checks.md")
+		return s, change.Refuse("a zone is public, so the URL must not have a password. " +
+			"See named checks in docs/guides/checks.md")
 	}
 	if _, err := netip.ParseAddr(u.Hostname()); err == nil {
-		return s, change.Refuse("%s is an address: give the name of a site. To add a server: leeward node add %[1]s", u.Hostname())
+		return s, change.Refuse("%s is an address: give the name of a site. To add a server: leeward node add %[1]s",
+			u.Hostname())
 	}
 	if s.name, err = setup.ParseDomain(u.Hostname()); err != nil {
 		return s, change.Refuse("%w", err)
@@ -109,7 +111,8 @@ func (n *node) addSite(ctx context.Context, z *change.Zone, s site, p siteState,
 
 	trials := util.Map(p.addresses, func(a netip.Addr) trial { return trial{p.checkName(s.url), a} })
 	if !n.try(ctx, trials) {
-		return change.Refuse("nothing was changed: each server must answer the URL with a page. Set up the site there, " +
+		return change.Refuse("nothing was changed: each server must answer the URL with a page. " +
+			"Set up the site there, " +
 			"and repeat the command. For its certificate, see docs/guides/certificates.md")
 	}
 
@@ -179,7 +182,8 @@ func (n *node) model(s site) (siteState, error) {
 		}
 	}
 	if best.zone == nil {
-		return best, change.Refuse("no site fails over between these nodes, so the servers of the new one are unknown. " +
+		return best, change.Refuse("no site fails over between these nodes, so the servers of the new one are " +
+			"unknown. " +
 			"Write its records by hand: docs/guides/addresses.md")
 	}
 	return best, nil
@@ -226,7 +230,8 @@ func (n *node) placeOf(s site, model *change.Zone) (z *change.Zone, name string,
 	registered, _ := publicsuffix.EffectiveTLDPlusOne(s.name) // "" for a public suffix
 	switch {
 	case registered == s.name:
-		return nil, "", change.Refuse("%s cannot be a CNAME at its DNS hoster. Add www.%[1]s, and let the hoster redirect "+
+		return nil, "", change.Refuse("%s cannot be a CNAME at its DNS hoster. "+
+			"Add www.%[1]s, and let the hoster redirect "+
 			"to it. Or move the whole domain: docs/start/two-servers.md", s.name)
 	case inDomain:
 		name = labels + "." + model.Origin

@@ -71,7 +71,8 @@ func (j *job) editedConfig(ctx context.Context, editConfig func(*edit.YAML)) (ch
 		y.Set("cluster.share_settings", "true")
 	}
 	if main.Text, err = y.Text(); err != nil {
-		return main, change.Refuse("nothing was changed: cannot edit %s (%w). Edit it by hand: docs/running/cluster.md", j.File, err)
+		return main, change.Refuse("nothing was changed: cannot edit %s (%w). Edit it by hand: "+
+			"docs/running/cluster.md", j.File, err)
 	}
 	return main, j.checkPeers(ctx)
 }
@@ -88,7 +89,8 @@ func (j *job) checkPeers(ctx context.Context) error {
 	answers, err := share.Ask(ctx, j.cfg, peers, share.Request{Digest: share.SettingsOf(j.cfg).Digest()})
 	for _, a := range util.Filter(answers, func(a share.Answer) bool { return a.Settings != nil }) {
 		if relation := historyOf(j.cfg).Compare(a.History); relation == share.Older || relation == share.Diverged {
-			return change.Refuse("nothing was changed: %s has settings that this host lacks. First run: leeward sync", a.Node.Name)
+			return change.Refuse("nothing was changed: %s has settings that this host lacks. First run: leeward sync",
+				a.Node.Name)
 		}
 	}
 	return err

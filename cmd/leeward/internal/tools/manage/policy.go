@@ -103,7 +103,8 @@ func (p policy) moved(to map[netip.Addr]netip.Addr) policy {
 
 		var entries []string
 		for entry := range strings.SplitSeq(addressPattern.ReplaceAllStringFunc(value, move), ",") {
-			entry = strings.NewReplacer(gone+"+", "", "+"+gone, "").Replace(strings.ReplaceAll(entry, gone+"+"+gone, gone))
+			entry = strings.NewReplacer(gone+"+", "", "+"+gone,
+				"").Replace(strings.ReplaceAll(entry, gone+"+"+gone, gone))
 			entries = append(entries, entry)
 		}
 		isEmpty := func(entry string) bool { return strings.Contains(entry, gone) }

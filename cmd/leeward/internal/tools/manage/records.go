@@ -60,7 +60,9 @@ func (n *node) hostLike(z *change.Zone, name string) (host string, ttl uint32, o
 func (n *node) isHostInUse(name string) bool {
 	return slices.ContainsFunc(n.zones, func(z *change.Zone) bool {
 		host, _, _ := n.hostLike(z, name)
-		return slices.ContainsFunc(recordsAt(z.Records, host), func(r edit.Record) bool { return !n.isNodeAddress(addressOf(r)) })
+		return slices.ContainsFunc(recordsAt(z.Records, host), func(r edit.Record) bool {
+			return !n.isNodeAddress(addressOf(r))
+		})
 	})
 }
 
@@ -253,7 +255,9 @@ func (m move) trials() (list []trial) {
 	for _, s := range services {
 		old, _ := netip.ParseAddr(s.Address) // a host does not move
 		next, moves := m.to[old]
-		others := util.Filter(services, func(o api.Service) bool { return o.Check == s.Check && o.Address != s.Address })
+		others := util.Filter(services, func(o api.Service) bool {
+			return o.Check == s.Check && o.Address != s.Address
+		})
 		working := slices.IndexFunc(others, isUp)
 
 		switch {

@@ -84,7 +84,8 @@ func AddNode(ctx context.Context, h change.Host, word string) error {
 	editConfig := func(*edit.YAML) {}
 	if listed, ok := n.entryOf(added); ok {
 		if !isSubset(added.Addresses, listed.Addresses) {
-			return change.Refuse("%s has one of these addresses. To give it others: leeward node replace %[1]s %s", listed.Name, word)
+			return change.Refuse("%s has one of these addresses. To give it others: leeward node replace %[1]s %s",
+				listed.Name, word)
 		}
 		added = listed
 	} else {
@@ -108,7 +109,9 @@ func isSubset(some, all []netip.Addr) bool {
 func (n *node) freeName() string {
 	for number := len(n.listed()) + 1; ; number++ {
 		name := "ns" + strconv.Itoa(number)
-		isMember := slices.ContainsFunc(n.status.Members, func(m api.Member) bool { return m.Name == name && isLiving(m) })
+		isMember := slices.ContainsFunc(n.status.Members, func(m api.Member) bool {
+			return m.Name == name && isLiving(m)
+		})
 		if !isMember && !slices.Contains(n.otherThan(), name) && !n.isHostInUse(name) {
 			return name
 		}
@@ -162,7 +165,8 @@ func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) er
 	taken, isListed := n.entryOf(next)
 	switch {
 	case isListed && old.Name != "" && taken.Name != old.Name:
-		return change.Refuse("%s is the address of %s. To go on without %s: leeward node remove %[3]s", newWord, taken.Name, old.Name)
+		return change.Refuse("%s is the address of %s. To go on without %s: leeward node remove %[3]s", newWord,
+			taken.Name, old.Name)
 	case isListed:
 		next.Name = taken.Name
 	case old.Name == n.cfg.Node.Name && !slices.ContainsFunc(next.Addresses, n.Has):
@@ -194,7 +198,9 @@ func (n *node) refuseSelf() error {
 // mentions reports whether a server is a node, or a record has one of its addresses.
 func (n *node) mentions(s server) bool {
 	return s.Name != "" || slices.ContainsFunc(n.zones, func(z *change.Zone) bool {
-		return slices.ContainsFunc(z.Records, func(r edit.Record) bool { return slices.Contains(s.Addresses, addressOf(r)) })
+		return slices.ContainsFunc(z.Records, func(r edit.Record) bool {
+			return slices.Contains(s.Addresses, addressOf(r))
+		})
 	})
 }
 
@@ -212,7 +218,9 @@ func (n *node) replaceEntry(y *edit.YAML, next server) {
 	path, old := n.entryPath(next.Name), n.listed()[at]
 	y.SetList(path+".addresses", util.Map(next.Addresses, netip.Addr.String))
 
-	isOtherHost := !slices.ContainsFunc(old.Addresses, func(a netip.Addr) bool { return slices.Contains(next.Addresses, a) })
+	isOtherHost := !slices.ContainsFunc(old.Addresses, func(a netip.Addr) bool {
+		return slices.Contains(next.Addresses, a)
+	})
 	if next.Local.IsValid() && next.Local != old.Local {
 		y.Set(path+".local", edit.Scalar(next.Local.String()))
 	} else if !next.Local.IsValid() && isOtherHost {

@@ -67,7 +67,9 @@ func (j *job) addSync(s *steps, names []string) {
 }
 
 func (j *job) settingsDiffer() bool {
-	return slices.ContainsFunc(j.status.Findings, func(f api.Finding) bool { return strings.HasPrefix(f.Risk, "settings/") })
+	return slices.ContainsFunc(j.status.Findings, func(f api.Finding) bool {
+		return strings.HasPrefix(f.Risk, "settings/")
+	})
 }
 
 // addElsewhere adds the steps for the zones that other hosts edit.
@@ -92,7 +94,8 @@ func (j *job) addJoin(s *steps, added server) (err error) {
 	if j.Result.Line, err = setup.Line(j.Host); err != nil {
 		return err
 	}
-	s.add("Open port 53 of %s for all, and port %d between the nodes: UDP and TCP.", added.Addresses[0], j.cfg.Cluster.Listen.Port())
+	s.add("Open port 53 of %s for all, and port %d between the nodes: UDP and TCP.", added.Addresses[0],
+		j.cfg.Cluster.Listen.Port())
 	s.add("Install Leeward there, run \"leeward join\", and paste this secret line:\n%s", j.Result.Line)
 	return nil
 }
@@ -104,17 +107,22 @@ func (j *job) addAddresses(s *steps, hosts []string, addresses []netip.Addr) {
 		lines := util.Map(addresses, func(a netip.Addr) string { return formLine(addressRecord(host, 0, a)) })
 		if z := j.zoneOf(host); z == nil {
 			atHoster = append(atHoster, lines...)
-		} else if slices.ContainsFunc(nameServers(z), func(r edit.Record) bool { return dns.IsSubDomain(z.Origin, r.Data) }) {
+		} else if slices.ContainsFunc(nameServers(z), func(r edit.Record) bool {
+			return dns.IsSubDomain(z.Origin,
+				r.Data)
+		}) {
 			glue = append(glue, lines...)
 		}
 	}
-	s.addList("At the DNS hoster, give the name server these records, and no others (at Cloudflare: DNS only):", atHoster)
+	s.addList("At the DNS hoster, give the name server these records, and no others (at Cloudflare: DNS only):",
+		atHoster)
 	s.addList("At the registrar, give the name server these glue records, and no others:", glue)
 }
 
 // formLine returns a record as a hoster's form shows it.
 func formLine(r edit.Record) string {
-	return strings.TrimSpace(fmt.Sprintf("%s   %s   %s", strings.TrimSuffix(r.Name, "."), zones.TypeName(r.Type), r.Content()))
+	return strings.TrimSpace(fmt.Sprintf("%s   %s   %s", strings.TrimSuffix(r.Name, "."), zones.TypeName(r.Type),
+		r.Content()))
 }
 
 // delegationsOf returns the NS records that a node has, or would have, in all zones.
@@ -148,7 +156,8 @@ func (j *job) stepsOfAdd(added server) error {
 		s.add("No name server is named after its node, so add %s to the NS records yourself.", added.Name)
 	}
 
-	j.Printf("%s is the node %s. It answers queries and probes your servers, and gets no visitors.\n", added.Addresses[0], added.Name)
+	j.Printf("%s is the node %s. It answers queries and probes your servers, and gets no visitors.\n",
+		added.Addresses[0], added.Name)
 	j.print(s)
 	return nil
 }
@@ -193,7 +202,8 @@ func (j *job) addHandOver(s *steps, m move) {
 		s.add("To keep the comments in the zone files, copy /etc/leeward/zones from %s to the new host.", old)
 	}
 	s.add("On %s, if it still runs: systemctl disable --now leeward\n"+
-		"   If that host stays, and only its address changes, run \"leeward sync\" there instead of this and join.", old)
+		"   If that host stays, and only its address changes, run \"leeward sync\" there instead of this and "+
+		"join.", old)
 }
 
 func (j *job) stepsOfRemove(m move) error {
@@ -211,7 +221,8 @@ func (j *job) stepsOfRemove(m move) error {
 	j.addElsewhere(&s)
 
 	if name != "" {
-		s.addList("At the DNS hoster or registrar, remove these records if they exist:", m.outsideRecords(j.delegationsOf(name)))
+		s.addList("At the DNS hoster or registrar, remove these records if they exist:",
+			m.outsideRecords(j.delegationsOf(name)))
 	}
 	if runs {
 		s.add("Wait until resolvers have forgotten them: for their TTL, or two days after a change at a registrar.")

@@ -167,14 +167,16 @@ func (s syncing) files() ([]change.File, error) {
 		return nil, err
 	}
 	if main.Text, err = edit.WithHostOnly(s.from.Settings.Text, main.Text); err != nil {
-		return nil, fmt.Errorf("cannot keep the lines for this host: %w. Correct it here or on %s", err, s.from.Node.Name)
+		return nil, fmt.Errorf("cannot keep the lines for this host: %w. Correct it here or on %s", err,
+			s.from.Node.Name)
 	}
 	main.KeepOld = s.losesEdit
 
 	files := []change.File{main}
 	for _, name := range slices.Sorted(maps.Keys(s.from.Settings.Secrets)) {
 		if !filepath.IsLocal(name) {
-			return nil, fmt.Errorf("%s has sent the file %q, which is outside the configuration", s.from.Node.Name, name)
+			return nil, fmt.Errorf("%s has sent the file %q, which is outside the configuration", s.from.Node.Name,
+				name)
 		}
 		f, err := change.ReadFile(filepath.Join(filepath.Dir(s.File), name))
 		if err != nil {

@@ -135,7 +135,8 @@ func (h Installer) ownConfig() (*config.Config, error) {
 	}
 	if cfg.Cluster == nil || len(cfg.Cluster.Nodes) == 0 {
 		return nil, change.Refuse("nothing was changed: %s was edited, and lists no nodes.\n"+
-			"To keep that configuration, and add to it what \"leeward init --out DIRECTORY\" writes, see docs/running/cluster.md", h.File)
+			"To keep that configuration, and add to it what \"leeward init --out DIRECTORY\" writes, see "+
+			"docs/running/cluster.md", h.File)
 	}
 	return cfg, nil
 }
@@ -154,7 +155,8 @@ func (h Installer) missingZones(cfg *config.Config, s Plan) (list []change.ZoneE
 		name := filepath.Base(f.Name)
 		path := filepath.Join(cfg.Zones.Directory, name)
 		if _, err := os.Lstat(path); err == nil || cfg.Zones.Directory == "" {
-			return nil, change.Refuse("nothing was changed: cannot create %s. To add the site: leeward add %s", path, s.checkURL())
+			return nil, change.Refuse("nothing was changed: cannot create %s. To add the site: leeward add %s", path,
+				s.checkURL())
 		}
 		list = append(list, change.NewZone(zones.HostName(strings.TrimSuffix(name, ".zone")), path, f.Text))
 	}
@@ -188,7 +190,8 @@ func recordsOf(cfg *config.Config, origin zones.Name) (records []edit.Record, ex
 func (h Installer) compareSite(s Plan, records []edit.Record) error {
 	name := s.steeredName()
 	if !slices.ContainsFunc(records, func(r edit.Record) bool { return r.Name == name }) {
-		return change.Refuse("nothing was changed: this host is set up already. To add the site, run: leeward add %s", s.checkURL())
+		return change.Refuse("nothing was changed: this host is set up already. To add the site, run: leeward add %s",
+			s.checkURL())
 	}
 
 	for _, r := range records {

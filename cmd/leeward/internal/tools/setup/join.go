@@ -69,7 +69,8 @@ func (h Installer) joinAgain(ctx context.Context, line []file) error {
 		case h.isFree(f) && strings.Contains(files[0].Text, filepath.Base(f.Name)):
 			files = append(files, f)
 		case f.Name == keyName && !isEqual:
-			return change.Refuse("nothing was changed: %s was edited, or belongs to another cluster, or the gossip key "+
+			return change.Refuse("nothing was changed: %s was edited, or belongs to another cluster, or the gossip "+
+				"key "+
 				"has changed since the line was printed. See docs/running/cluster.md", h.File)
 		case !isEqual:
 			differs = true
@@ -163,7 +164,8 @@ func (h Installer) adapt(cfg *config.Config, f file, peers []share.Answer) (stri
 		self, isFound = cfg.Cluster.Nodes[max(0, slices.IndexFunc(cfg.Cluster.Nodes, isNamed(name)))], true
 		self.Local = local
 		own = fmt.Sprintf("node: {name: %s, local: %q}%s", edit.Scalar(name), local, share.HostOnly)
-		h.Printf("This host is %s, behind NAT: it has %s, and the others see it as %s.\n", name, local, self.Addresses[0])
+		h.Printf("This host is %s, behind NAT: it has %s, and the others see it as %s.\n", name, local,
+			self.Addresses[0])
 	}
 	if !isFound {
 		return "", h.unknownHost(cfg, peers)
@@ -273,13 +275,15 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 				return nil, nil
 			}
 
-			copies, private, err := follow.OwnCopies(ctx, follow.Options{Node: cfg.Node.Name, Cluster: self}, n.Name, at)
+			copies, private, err := follow.OwnCopies(ctx, follow.Options{Node: cfg.Node.Name, Cluster: self}, n.Name,
+				at)
 			if err != nil && (isPrimary || !errors.Is(err, follow.ErrNoList)) {
 				silent = append(silent, fmt.Errorf("cannot fetch the zones from %s: %w", n.Name, err))
 				continue
 			} else if from != "" && !slices.EqualFunc(found, copies, same) {
 				return nil, fmt.Errorf("%s and %s have different copies of this node's zones. "+
-					"Stop Leeward on the one that has missed edits, repeat the command, and start it again", from, n.Name)
+					"Stop Leeward on the one that has missed edits, repeat the command, and start it "+
+					"again", from, n.Name)
 			}
 			if open := util.Filter(private, isPublic); len(open) > 0 {
 				return nil, fmt.Errorf("zone %s is private, but the files do not have it in zones.private. %s",
@@ -303,5 +307,6 @@ func role(node int) string { return []string{"primary", "standby"}[min(node, 1)]
 func fileOf(z *zones.Zone, dir string) file {
 	lines := util.Map(slices.Collect(z.All()), zones.Record.String)
 	name := strings.ReplaceAll(z.Origin().Bare(), "/", "_") + ".zone"
-	return file{filepath.Join(dir, name), fmt.Sprintf("$ORIGIN %s\n%s\n", z.Origin(), strings.Join(lines, "\n")), public}
+	return file{filepath.Join(dir, name), fmt.Sprintf("$ORIGIN %s\n%s\n", z.Origin(), strings.Join(lines, "\n")),
+		public}
 }

@@ -90,7 +90,8 @@ func (h Installer) run(server *admin.Client) error {
 	}
 
 	for _, command := range []string{"reload", "restart"} {
-		// A server that does not answer may have another socket. An earlier release does not say whether it is outdated.
+		// A server that does not answer may have another socket. An earlier release does not say whether it is
+		// outdated.
 		status, err := server.BriefStatus()
 		if err == nil && !status.ConfigOutdated && !release.Lacks(status.Version, release.Sync) {
 			return nil
@@ -148,11 +149,13 @@ func testFromOutside(ctx context.Context, cfg *config.Config, status api.Status,
 	for _, a := range answers {
 		for _, t := range a.Ports {
 			isTested = true
-			r.add(t.Problem == "", "port 53 of this host (%s), asked by %s, %s", t.Address, a.Node.Name, cmp.Or(t.Problem, "answers"))
+			r.add(t.Problem == "", "port 53 of this host (%s), asked by %s, %s", t.Address, a.Node.Name,
+				cmp.Or(t.Problem, "answers"))
 		}
 	}
 	if !isTested {
-		r.text += "Not tested: whether other hosts reach port 53 of this one. To test it: leeward check --delegation ZONE\n"
+		r.text += "Not tested: whether other hosts reach port 53 of this one. To test it: " +
+			"leeward check --delegation ZONE\n"
 	}
 	return err
 }

@@ -95,7 +95,9 @@ func TestWitnesses(t *testing.T) {
 		}
 
 		text := s.configuration()
-		readsBack := !slices.ContainsFunc(s.witnesses, func(w witness) bool { return !strings.Contains(text, w.addr.String()) })
+		readsBack := !slices.ContainsFunc(s.witnesses, func(w witness) bool {
+			return !strings.Contains(text, w.addr.String())
+		})
 		if !readsBack || strings.Contains(text, "steering:") != (len(s.witnesses) > 0) {
 			t.Errorf("%s: %s", row.args, text)
 		}
