@@ -145,12 +145,13 @@ func storyBlocks(t *testing.T, pages map[string]string) (blocks []block) {
 		t.Fatal(err)
 	}
 
+	call := regexp.MustCompile(`(?m)^block (\S+) (?:'([^']*)'|([^\s;]+))`)
 	for _, story := range stories {
 		text, err := os.ReadFile(story)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range regexp.MustCompile(`(?m)^block (\S+) (?:'([^']*)'|([^\s;]+))`).FindAllStringSubmatch(string(text), -1) {
+		for _, m := range call.FindAllStringSubmatch(string(text), -1) {
 			b, err := findBlock(pages, m[1]+".md", m[2]+m[3])
 			if err != nil {
 				t.Errorf("%s: %v", story, err)

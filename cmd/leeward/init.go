@@ -27,8 +27,8 @@ func initCommand() *cobra.Command {
 		Long: `Write a configuration, a zone and a gossip key for servers that are both web servers and name servers.
 
 With --install, as root on the primary, init puts them into /etc/leeward, starts the service, and tests it. It prints a
-secret line for "leeward join" on the other servers. Running it again changes nothing. The exit code is 1 if a test fails.
-If DOMAIN begins with https://, the servers are checked over HTTPS.
+secret line for "leeward join" on the other servers. Running it again changes nothing. The exit code is 1 if a test
+fails. If DOMAIN begins with https://, the servers are checked over HTTPS.
 
 A name such as www.example.com moves alone: the domain and its mail stay at your DNS hoster. A registered domain such
 as example.com moves whole. The Public Suffix List tells the two apart. If it is wrong for you, give --domain: the zone
@@ -113,9 +113,9 @@ func joinCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join",
 		Short: "Set up a standby, a further node or a reinstalled server",
-		Long: `Read the secret line of "leeward init --install" or "leeward node" from standard input, put the configuration and its
-keys into /etc/leeward, start the service, and test it. Another node gives this host its newest settings, tells it
-whether it is behind NAT, and tests its port 53. A reinstalled server also gets its zone files back.
+		Long: `Read the secret line of "leeward init --install" or "leeward node" from standard input. Put the
+configuration and its keys into /etc/leeward, start the service, and test it. Another node gives this host its newest
+settings, tells it whether it is behind NAT, and tests its port 53. A reinstalled server also gets its zone files back.
 
 A host that is set up keeps its settings, so running it again changes nothing. The exit code is 1 if a test fails.`,
 		Example: `  leeward join
@@ -143,8 +143,8 @@ A host that is set up keeps its settings, so running it again changes nothing. T
 	return cmd
 }
 
-// setUp installs files, starts the service, and prints the next steps.
-func setUp(cmd *cobra.Command, h change.Host, copied bool, install func(setup.Installer) (next string, err error)) error {
+// setUp installs files, starts the service, and prints the next steps that install returns.
+func setUp(cmd *cobra.Command, h change.Host, copied bool, install func(setup.Installer) (string, error)) error {
 	if os.Geteuid() != 0 {
 		return usageError{errors.New("only root can set up the server: repeat the command with sudo")}
 	}

@@ -47,8 +47,8 @@ func syncCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sync [NODE]",
 		Short: "Fetch the configuration and its secret files from another node",
-		Long: `Fetch the configuration and its secret files from the node with the newest ones, or from NODE. That node needs
-"share_settings: true" in cluster. Lines that end in "# this host only" stay on their host.
+		Long: `Fetch the configuration and its secret files from the node with the newest ones, or from NODE.
+That node needs "share_settings: true" in cluster. Lines that end in "# this host only" stay on their host.
 
 The command asks first if this host would lose an edit of its own, or would run a new program.` + howFilesChange,
 		Example: `  leeward sync
@@ -88,26 +88,27 @@ Join the IPv4 and IPv6 addresses of one server with a comma.`
 	add := &cobra.Command{
 		Use:   "add ADDRESS",
 		Short: "Add a name server to the cluster",
-		Long: `Add a node to the configuration and to the NS records. Print the secret line for "leeward join" on the new host, and
-the records for your DNS hoster. The node needs no web server, and gets no visitors.` + addresses + howFilesChange,
+		Long: `Add a node to the configuration and to the NS records.
+Print the secret line for "leeward join" on the new host, and the records for your DNS hoster. The node needs no web
+server, and gets no visitors.` + addresses + howFilesChange,
 		Example: "  leeward node add 203.0.113.30",
 		Args:    argCount(1, 1),
 	}
 	replace := &cobra.Command{
 		Use:   "replace OLD NEW",
 		Short: "Put a new server in the place of another",
-		Long: `Try the checks of all sites on the address NEW, and write it in place of OLD: in the configuration, the sites and the
-name servers. Print the next steps in a safe order. OLD is an address, or the name of a node. It may be dead already.
-Run the command on a node that stays.` + addresses + howFilesChange,
+		Long: `Try the checks of all sites on the address NEW, and write it in place of OLD.
+This changes the configuration, the sites and the name servers. Then print the next steps in a safe order. OLD is an
+address, or the name of a node. It may be dead already. Run the command on a node that stays.` + addresses + howFilesChange,
 		Example: "  leeward node replace 198.51.100.20 203.0.113.30",
 		Args:    argCount(2, 2),
 	}
 	remove := &cobra.Command{
 		Use:   "remove SERVER",
 		Short: "Take a server out of the sites and the cluster",
-		Long: `Remove a server from the sites and from the NS records, and print the next steps in a safe order. SERVER is an address,
-or the name of a node. A node that still runs stays in the configuration, until you stop it and repeat the command.
-Run the command on a node that stays.` + howFilesChange,
+		Long: `Remove a server from the sites and from the NS records, and print the next steps in a safe order.
+SERVER is an address, or the name of a node. A node that still runs stays in the configuration, until you stop it and
+repeat the command. Run the command on a node that stays.` + howFilesChange,
 		Example: "  leeward node remove 203.0.113.30",
 		Args:    argCount(1, 1),
 	}

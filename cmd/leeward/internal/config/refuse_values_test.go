@@ -18,7 +18,8 @@ func TestRefuseValues(t *testing.T) {
 		{name: "date for text toml", file: "l.toml", text: "zones.directory = 'z'\nnode.name = 2026-01-02\n", want: `l.toml:2: node.name: must be text, not the date or time 2026-01-02: put it in quotes`},
 		{name: "text for bool", text: zones + "steering: {preempt: 'true'}\n", want: `leeward.yaml:2: steering.preempt: must be true or false, not the text "true"`},
 		{name: "yes for bool", text: zones + "steering: {preempt: yes}\n", want: `leeward.yaml:2: steering.preempt: must be true or false, not the text "yes"`},
-		{name: "nothing", text: zones + "cluster:\n", want: `leeward.yaml:2: cluster: must be a group of keys (listen, advertise, join, nodes, key_file, allow, voters, share_settings, first_token_sha256), not empty`},
+		{name: "nothing", text: zones + "cluster:\n", want: `leeward.yaml:2: cluster: must be a group of keys ` +
+			`(listen, advertise, join, nodes, key_file, allow, voters, share_settings, first_token_sha256), not empty`},
 		{name: "null value", text: zones + "node: {name: null}\n", want: `leeward.yaml:2: node.name: must be text, not empty`},
 		{name: "value for list", text: zones + "dns: {listen: '127.0.0.1:53'}\n", want: `leeward.yaml:2: dns.listen: must be a list, not the text "127.0.0.1:53": put it in brackets`},
 		{name: "value for group", text: zones + "steering: {ttl: 30s}\n", want: `leeward.yaml:2: steering.ttl: must be a group of keys (max, min), not the text "30s"`},

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/tools/change"
 	initsetup "leeward/cmd/leeward/internal/tools/setup"
 	"leeward/dnsserver/interop/testenv"
 )

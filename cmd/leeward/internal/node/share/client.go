@@ -52,8 +52,8 @@ func (a Answer) WhyNoSettings() string {
 	case a.Refusal == NotLoaded:
 		return name + " has an edit that is not in use. Run there: leeward reload --config-too"
 	default:
-		return name + ` does not share its settings. Add "share_settings: true" below "cluster:" in its leeward.yaml, ` +
-			"and run there: leeward reload --config-too"
+		return name + ` does not share its settings. Add "share_settings: true" below "cluster:" ` +
+			"in its leeward.yaml, and run there: leeward reload --config-too"
 	}
 }
 

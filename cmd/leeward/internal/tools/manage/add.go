@@ -96,8 +96,8 @@ func Add(ctx context.Context, h change.Host, text string) error {
 	return nil
 }
 
-const hosterRecord = `At the DNS hoster of %[1]s, add this record, or change the name's record into it. Do not delete that first.
-At Cloudflare, choose DNS only.
+const hosterRecord = `At the DNS hoster of %[1]s, add this record, or change the name's record into it.
+Do not delete that first. At Cloudflare, choose DNS only.
   %[1]s   CNAME   %[2]s
 Then test it: leeward check --delegation %[3]s --site %[1]s
 `

@@ -20,7 +20,10 @@ type job struct {
 	elsewhere     []*change.Zone // zones that need a change, but are not edited on this host
 }
 
-func (j *job) run(ctx context.Context, editConfig func(*edit.YAML), records func(*change.Zone) ([]edit.Change, error)) error {
+// recordChanges returns the changes that a zone needs.
+type recordChanges func(*change.Zone) ([]edit.Change, error)
+
+func (j *job) run(ctx context.Context, editConfig func(*edit.YAML), records recordChanges) error {
 	main, err := j.editedConfig(ctx, editConfig)
 	if err != nil {
 		return err

@@ -128,6 +128,11 @@ func (n *node) homeOf(z *change.Zone) string {
 	return "another node"
 }
 
+// zonesOn returns the zones whose files another node has.
+func (n *node) zonesOn(name string) []*change.Zone {
+	return util.Filter(n.zones, func(z *change.Zone) bool { return z.Source == "follow" && n.homeOf(z) == name })
+}
+
 // otherThan returns the names of the listed nodes, except for some.
 func (n *node) otherThan(names ...string) []string {
 	all := util.Map(n.listed(), func(l config.ListedNode) string { return l.Name })

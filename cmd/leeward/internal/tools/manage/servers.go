@@ -248,11 +248,9 @@ func RemoveNode(ctx context.Context, h change.Host, word string) error {
 	if old.Name == n.cfg.Node.Name {
 		return n.refuseSelf()
 	}
-	for _, z := range n.zones {
-		if z.Source == "follow" && n.homeOf(z) == old.Name {
-			return change.Refuse("nothing was changed: %s has the file of zone %s. First move it to this host: "+
-				"leeward zone convert %[2]s --to file", old.Name, z.Name())
-		}
+	if held := n.zonesOn(old.Name); len(held) > 0 {
+		return change.Refuse("nothing was changed: %s has the file of zone %s. First move it to this host: "+
+			"leeward zone convert %[2]s --to file", old.Name, held[0].Name())
 	}
 
 	m := newMove(n, old, server{})

@@ -198,7 +198,7 @@ func (j *job) stepsOfReplace(m move) error {
 // addHandOver adds the steps on the old host. Two nodes with one name cannot run together.
 func (j *job) addHandOver(s *steps, m move) {
 	name, old := m.next.Name, m.old.Addresses[0]
-	if slices.ContainsFunc(j.zones, func(z *change.Zone) bool { return z.Source == "follow" && j.homeOf(z) == name }) && j.runs(name) {
+	if len(j.zonesOn(name)) > 0 && j.runs(name) {
 		s.add("To keep the comments in the zone files, copy /etc/leeward/zones from %s to the new host.", old)
 	}
 	s.add("On %s, if it still runs: systemctl disable --now leeward\n"+

@@ -243,7 +243,7 @@ func isLoopbackTaken() bool {
 //	lacks either                       have equal copies     these; for a new standby, none
 //	lacks either                       have unequal copies   error, because serials do not tell which is newer
 //	lacks either                       have a private copy   error, unless the configuration keeps it private
-//	lacks either                       none answers          error, unless the host has zone files, or is a configured standby
+//	lacks either                       none answers          error, unless it has zone files, or is a configured standby
 func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []file) ([]file, error) {
 	self, err := share.Dialer(cfg)
 	if err != nil {
@@ -251,7 +251,8 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 	}
 	present, _ := filepath.Glob(filepath.Join(cfg.Zones.Directory, "*.zone"))
 	hasZones := slices.ContainsFunc(present, func(path string) bool { return path != h.path(exampleZone) })
-	complete := hasZones && !h.isFree(files[0]) || slices.ContainsFunc(files, file.isZone) || cfg.Zones.Directory == ""
+	isConfigured := !h.isFree(files[0])
+	complete := (hasZones && isConfigured) || slices.ContainsFunc(files, file.isZone) || cfg.Zones.Directory == ""
 	isPrimary := cfg.Cluster.Nodes[0].Name == cfg.Node.Name
 
 	var silent []error
@@ -271,7 +272,8 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 			} else if err != nil {
 				return nil, fmt.Errorf("%s: %w.\nIf Leeward runs there, run leeward join here. %s", at, err, printAgain)
 			}
-			if conn.Close(); complete {
+			conn.Close()
+			if complete {
 				return nil, nil
 			}
 
@@ -296,7 +298,7 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 	if from != "" {
 		dir, err := filepath.Rel(h.directory(), cfg.Zones.Directory)
 		return util.Map(found, func(z *zones.Zone) file { return fileOf(z, dir) }), err
-	} else if complete || hasZones || !isPrimary && !h.isFree(files[0]) {
+	} else if complete || hasZones || (!isPrimary && isConfigured) {
 		return nil, nil
 	}
 	return nil, errors.Join(silent...)
