@@ -185,7 +185,7 @@ func (h Installer) line(date time.Time) (string, error) {
 func pack(files []file) string {
 	var packed bytes.Buffer
 	w, _ := zlib.NewWriterLevel(&packed, zlib.BestCompression) // the level is valid
-	_ = gob.NewEncoder(w).Encode(files) // a buffer does not fail
+	_ = gob.NewEncoder(w).Encode(files)                        // a buffer does not fail
 	w.Close()
 	return linePrefix + base64.RawURLEncoding.EncodeToString(packed.Bytes())
 }
