@@ -819,6 +819,9 @@ components:
       additionalProperties: false
       description: DrainRequest is the body of POST /v1/overrides.
       properties:
+        ahead:
+          description: the target is an address that no name has yet
+          type: boolean
         at:
           anyOf:
             - format: date-time

@@ -39,6 +39,9 @@ func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, 
 		return api.Override{}, api.ErrStarting
 	}
 	place, warnings, err := c.parseTarget(r.Target)
+	if _, isAddress := place.Address(); isAddress && r.Ahead {
+		err = nil // the only one is that no name has it
+	}
 	if err != nil {
 		return api.Override{}, err
 	}

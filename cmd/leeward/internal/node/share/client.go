@@ -13,6 +13,8 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/node/sockets"
+	"leeward/internal/util"
 )
 
 const mostInReply = 64 << 20 // octets
@@ -87,14 +89,10 @@ func Ask(ctx context.Context, cfg *config.Config, nodes []config.ListedNode, req
 	answers := make([]Answer, len(nodes))
 	var asking sync.WaitGroup
 	for i, n := range nodes {
-		answers[i].Node = n
 		asking.Go(func() {
-			for _, a := range n.Addresses {
-				at := netip.AddrPortFrom(a, cfg.Cluster.Listen.Port())
-				answers[i].Err = answers[i].fetch(ctx, self, at, request)
-				if !answers[i].IsSilent() {
-					break
-				}
+			answers[i] = ask(ctx, self, n, cfg.Cluster.Listen.Port(), request)
+			if answers[i].Refusal == NotListed {
+				answers[i] = askFromOtherAddresses(ctx, cfg, answers[i], request)
 			}
 		})
 	}
@@ -102,10 +100,46 @@ func Ask(ctx context.Context, cfg *config.Config, nodes []config.ListedNode, req
 	return answers, nil
 }
 
+// ask sends a request to the first address of a node that accepts it.
+func ask(ctx context.Context, self *cluster.Node, n config.ListedNode, port uint16, request Request) Answer {
+	answer := Answer{Node: n}
+	for _, a := range n.Addresses {
+		answer.Err = answer.fetch(ctx, self, netip.AddrPortFrom(a, port), request)
+		if !answer.IsSilent() {
+			break
+		}
+	}
+	return answer
+}
+
+// askFromOtherAddresses repeats a refused request. While this host changes its address, it has both, and the other node
+// may list only the new one.
+func askFromOtherAddresses(ctx context.Context, cfg *config.Config, refused Answer, request Request) Answer {
+	const mostTried = 4 // each may take seconds
+	others := util.Filter(sockets.HostAddresses(), func(a netip.Addr) bool {
+		isOther := a != refused.From && a.Is4() == refused.From.Is4()
+		return isOther && a.IsGlobalUnicast()
+	})
+
+	port := cfg.Cluster.Listen.Port()
+	for _, a := range others[:min(len(others), mostTried)] {
+		self, err := dialerAt(cfg, []netip.AddrPort{netip.AddrPortFrom(a, port)})
+		if err != nil {
+			continue
+		}
+		if answer := ask(ctx, self, refused.Node, port, request); answer.Name != "" {
+			return answer
+		}
+	}
+	return refused
+}
+
 // Dialer returns a node that does not run, and opens streams in the name of this host.
-func Dialer(cfg *config.Config) (*cluster.Node, error) {
+func Dialer(cfg *config.Config) (*cluster.Node, error) { return dialerAt(cfg, cfg.Cluster.Advertise) }
+
+func dialerAt(cfg *config.Config, from []netip.AddrPort) (*cluster.Node, error) {
 	c := cfg.Cluster
-	o := cluster.Options{Name: cfg.Node.Name, Listen: c.Listen, Advertise: c.Advertise, Next: c.NextKey}
+	o := cluster.Options{Name: cfg.Node.Name, Listen: c.Listen, Advertise: from, Next: c.NextKey}
 	if c.Key != nil {
 		o.Keys = [][]byte{c.Key}
 	}

@@ -50,8 +50,8 @@ const (
 //
 //	h has had the other's    the other has had h's    h is
 //	has them now             has them now             the same
-//	no                       yes                      older
-//	yes                      no                       newer
+//	no                       yes                      older, unless h has gone back to them: then diverged
+//	yes                      no                       newer, unless the other has gone back to its own
 //	yes                      yes                      newer if it has changed later: an edit was undone
 //	no                       no                       diverged
 func (h History) Compare(other History) Relation {
@@ -63,6 +63,8 @@ func (h History) Compare(other History) Relation {
 		return Same
 	case !hadTheirs && !theyHadOwn:
 		return Diverged
+	case !hadTheirs && h.wentBack(other), !theyHadOwn && other.wentBack(h):
+		return Diverged
 	case !hadTheirs:
 		return Older
 	case !theyHadOwn || own.Since.After(theirs.Since):
@@ -70,4 +72,13 @@ func (h History) Compare(other History) Relation {
 	default:
 		return Older
 	}
+}
+
+// wentBack reports whether h has undone an edit that another host has built on.
+func (h History) wentBack(other History) bool {
+	own := h.present()
+	at := slices.IndexFunc(other, func(v state.SettingsVersion) bool { return v.Digest == own.Digest })
+	return slices.ContainsFunc(other[at+1:], func(later state.SettingsVersion) bool {
+		return h.Has(later.Digest) && own.Since.After(later.Since)
+	})
 }

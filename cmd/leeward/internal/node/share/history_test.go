@@ -29,6 +29,9 @@ func TestCompare(t *testing.T) {
 		{"a.b", "ab.a", Older},
 		{"abab", "a.a", Newer},
 		{"ab", "ac", Diverged},
+		{"a.ba", "ab..c", Diverged},
+		{"ab..c", "a.ba", Diverged},
+		{"a.b", "ab.ac", Older},
 		{"a", "b", Diverged},
 	} {
 		if got := historyOf(row.own).Compare(historyOf(row.theirs)); got != row.want {

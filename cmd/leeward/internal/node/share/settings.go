@@ -1,19 +1,20 @@
 // Package share lets the commands on one host fetch the settings of another node, and have it test their port 53. A
 // node only answers: it never takes settings from another one.
 //
-//	settings.go  what is shared, and which lines are for one host only
-//	history.go   which of two versions is newer
-//	server.go    answers requests on a node
-//	client.go    sends them
-//	port.go      tests port 53
+//	settings.go   what is shared
+//	host_only.go  which lines are for one host only
+//	history.go    which of two versions is newer
+//	server.go     answers requests on a node
+//	client.go     sends them
+//	port.go       tests port 53
 package share
 
 import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -25,12 +26,18 @@ import (
 type Settings struct {
 	Text    string            `json:"text"`    // of the configuration, without the lines for one host only
 	Secrets map[string]string `json:"secrets"` // texts by their path in the directory of the configuration
+
+	IsHidden bool `json:"hidden"` // not all users can read the configuration, so it may have secrets
 }
 
 // SettingsOf returns the shared part of a configuration. A secret file belongs to it if it is below the directory of
 // the configuration, and a shared line mentions it.
 func SettingsOf(cfg *config.Config) Settings {
 	s := Settings{Text: WithoutHostOnly(textfile.Text(cfg.Source.Text)), Secrets: map[string]string{}}
+	if info, err := os.Stat(cfg.Source.File); err == nil {
+		s.IsHidden = info.Mode()&0o004 == 0
+	}
+
 	directory, _ := filepath.Abs(filepath.Dir(cfg.Source.File)) // after an error, no file is inside
 	files := cfg.Source.SecretFiles()
 	for path, text := range files {
@@ -57,23 +64,4 @@ func (s Settings) Digest() string {
 		fmt.Fprintf(h, " %q %q", name, s.Secrets[name])
 	}
 	return fmt.Sprintf("%x", h.Sum(nil))
-}
-
-// HostOnly ends a line of the configuration that other hosts do not get.
-const HostOnly = " # this host only\n"
-
-var hostOnlyLine = regexp.MustCompile(`(?m)^[ \t]*[^\s#].*(?i:#[ \t]*this host only)[ \t]*(?:\n|\z)`)
-
-// IsHostOnly reports whether a line of the configuration is for its host only.
-func IsHostOnly(line string) bool { return hostOnlyLine.MatchString(line) }
-
-// WithoutHostOnly returns the text of a configuration as other hosts get it.
-func WithoutHostOnly(text string) string { return hostOnlyLine.ReplaceAllString(text, "") }
-
-var breakAfterBrace = regexp.MustCompile(`\{\n *`)
-
-// Comparable returns a configuration without what may differ between hosts: their own lines, a line break that makes
-// room for these in a mapping with braces, and the one at the end.
-func Comparable(text string) string {
-	return strings.TrimRight(breakAfterBrace.ReplaceAllString(WithoutHostOnly(text), "{"), "\n")
 }

@@ -2,6 +2,7 @@
 // into service. If a step fails, it restores what was there.
 //
 //	change.go  the steps
+//	access.go  who may read and write a file
 //	file.go    a file, and a copy of the file system on which to try it
 //	zone.go    a zone, in its file or in the API
 package change
@@ -24,6 +25,7 @@ import (
 	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/cmd/leeward/internal/tools/check"
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 // Refusal is an error in what the user has asked for. Nothing was changed.
@@ -59,6 +61,7 @@ type Plan struct {
 	Config   *config.Config // before the change
 	Settings []File         // the configuration, if it changes, and its secret files
 	Zones    []ZoneEdit
+	Drains   []api.DrainRequest // begin before the rest, if anything changes
 
 	// Review may refuse the configuration that the plan would give. It may be nil.
 	Review func(*config.Config) error
@@ -75,6 +78,22 @@ func (p Plan) files() (list []File) {
 	return util.Filter(list, File.Changes)
 }
 
+// once returns files without repetitions. Zones may share a file, by $INCLUDE or by a link.
+func once(files []File) (list []File, err error) {
+	seen := map[string]File{}
+	for _, f := range files {
+		first, isRepeated := seen[resolved(f.Path)]
+		if !isRepeated {
+			seen[resolved(f.Path)] = f
+			list = append(list, f)
+		} else if first.Text != f.Text {
+			return nil, fmt.Errorf("several zones use the file %s, and need different edits: edit it by hand",
+				resolved(f.Path))
+		}
+	}
+	return list, nil
+}
+
 func (p Plan) changesSettings() bool { return slices.ContainsFunc(p.Settings, File.Changes) }
 
 // IsEmpty reports whether the plan changes nothing.
@@ -85,10 +104,15 @@ func (h Host) Commit(p Plan) error {
 	if p.IsEmpty() {
 		return nil
 	}
+	files, err := once(p.files())
+	if err != nil {
+		return Refuse("nothing was changed: %w", err)
+	}
+
 	for _, z := range p.Zones {
 		h.Printf("%s", z.patchDiff())
 	}
-	for _, f := range p.files() {
+	for _, f := range files {
 		h.Printf("%s", f.diff())
 	}
 	if err := h.check(p); err != nil {
@@ -100,7 +124,7 @@ func (h Host) Commit(p Plan) error {
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	defer signal.Stop(signals)
 
-	undo, err := h.write(p)
+	undo, err := h.write(p, files)
 	if err == nil {
 		err = h.apply(p)
 	}
@@ -109,7 +133,11 @@ func (h Host) Commit(p Plan) error {
 	}
 
 	h.Result.Changed = true
-	h.Result.Files = append(h.Result.Files, util.Map(p.files(), func(f File) string { return f.Path })...)
+	h.Result.Files = append(h.Result.Files, util.Map(files, func(f File) string { return f.Path })...)
+	for _, r := range p.Drains {
+		h.Printf("Visitors were kept away from the old address, so %s is drained: %s.\n"+
+			"When its data is up to date, run: leeward undrain %[1]s\n", r.Target, r.Reason)
+	}
 	return nil
 }
 
@@ -122,6 +150,7 @@ func (h Host) check(p Plan) error {
 	if !slices.ContainsFunc(files, func(f File) bool { return f.Path == h.File }) {
 		files = append(files, File{Path: h.File, Text: string(p.Config.Source.Text)})
 	}
+	files = append(files, p.files()...) // the edit of a shared file counts, and not its text in another zone
 
 	root, err := os.MkdirTemp("", "leeward")
 	if err != nil {
@@ -175,9 +204,16 @@ func checkMajority(cfg *config.Config) error {
 // errUnsure means that the server may have stored a change that it has not confirmed.
 var errUnsure = errors.New("the change may have taken effect in this zone: repeat the command")
 
-// write changes the zones in the API first, because that fails most easily. It returns how to undo each step.
-func (h Host) write(p Plan) (undo []func() error, err error) {
+// write changes the zones in the API before the files, because that fails most easily. It returns how to undo each step.
+func (h Host) write(p Plan, files []File) (undo []func() error, err error) {
 	server := Server(p.Config)
+	for _, r := range p.Drains {
+		if _, err := server.Drain(r); err != nil {
+			return undo, fmt.Errorf("cannot keep visitors away from %s: %w", r.Target, err)
+		}
+		undo = append(undo, func() error { return server.Undrain(steering.Place(r.Target), r.By, "") })
+	}
+
 	for _, z := range util.Filter(p.Zones, ZoneEdit.hasPatch) {
 		if err := z.send(server, z.patch); errors.As(err, new(*admin.BadRequest)) {
 			return undo, err
@@ -187,7 +223,7 @@ func (h Host) write(p Plan) (undo []func() error, err error) {
 		undo = append(undo, func() error { return z.send(server, z.inverse) })
 	}
 
-	for _, f := range p.files() {
+	for _, f := range files {
 		if err := f.write(p.Config); err != nil {
 			return undo, err
 		}
@@ -232,7 +268,7 @@ func (h Host) apply(p Plan) error {
 	}
 
 	// No reload comes first: if the process failed, the node would take the way back for a newer edit.
-	if len(settings.NeedRestart(p.Config, next)) > 0 {
+	if len(settings.NeedRestart(p.Config, next)) > 0 && !h.leavesAddress(next) {
 		err = newProcess(p.Config)
 	}
 
@@ -278,8 +314,29 @@ func newProcess(cfg *config.Config) error {
 	return nil
 }
 
+// leavesAddress reports whether a configuration moves the running node away from an address that this host still has.
+// Then the old process and a new one would be two nodes with one name, so they cannot overlap.
+func (h Host) leavesAddress(next *config.Config) bool {
+	status, _ := Server(next).Status() // a server that does not answer has no members
+	return slices.ContainsFunc(status.Members, func(m api.Member) bool {
+		at, _ := netip.ParseAddrPort(m.Address) // this host has no invalid address
+		_, isListed := next.Cluster.NodeAt(at.Addr())
+		isLeft := h.Has(at.Addr()) && !isListed && !slices.Contains(next.Cluster.Advertise, at)
+		return m.Name == next.Node.Name && isLeft
+	})
+}
+
 // CatchUp puts the configuration into service if the server runs with an earlier one.
-func (h Host) CatchUp(cfg *config.Config) error {
+func (h Host) CatchUp() error {
+	cfg, err := h.Load(h.File)
+	if err != nil {
+		return err
+	}
+	if h.leavesAddress(cfg) {
+		h.Printf("This node has a new address. To use it, run here: systemctl restart leeward\n")
+		return nil
+	}
+
 	steps := []func() error{
 		func() error { return reload(cfg, api.ReloadRequest{ConfigToo: true}, nil) },
 		func() error { return newProcess(cfg) },

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/rogpeppe/go-internal/diff"
 
@@ -21,10 +20,12 @@ type File struct {
 	Path     string // absolute
 	Text     string // lines end in \n
 	IsSecret bool
+	Hide     bool // it may have secrets: if all can read it, it gets the owner and mode of the gossip key
 	KeepOld  bool // the former content stays as NAME.old
 
 	exists bool
 	before string // as on the disk
+	access access // as on the disk
 }
 
 // ReadFile returns a file with its present text. It need not exist.
@@ -33,7 +34,11 @@ func ReadFile(path string) (File, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return File{Path: path}, nil
 	}
-	return File{Path: path, Text: textfile.Text(data), exists: true, before: string(data)}, err
+	f := File{Path: path, Text: textfile.Text(data), exists: true, before: string(data)}
+	if err == nil {
+		f.access, err = accessOf(path)
+	}
+	return f, err
 }
 
 // Exists reports whether the file was there when it was read.
@@ -53,63 +58,74 @@ func (f File) diff() string {
 	return text
 }
 
-// write gives the file its text, with the line ends that it had. A new file gets the owner of the configuration or, if
-// it is secret, the owner and mode of the gossip key.
+// write gives the file its text, with the line ends that it had.
 func (f File) write(cfg *config.Config) error {
 	now, err := ReadFile(f.Path)
 	if err == nil && now.before != f.before {
 		err = fmt.Errorf("%s was edited meanwhile: repeat the command", f.Path)
 	}
 	if err == nil && f.exists && f.KeepOld {
-		err = replace(f.Path+".old", f.before, f.Path)
+		err = replace(f.Path+".old", f.before, f.access)
 	}
 	if err != nil {
 		return err
 	}
 
-	model := f.Path
-	if !f.exists && f.IsSecret {
-		model = cfg.Cluster.KeyFile
-	} else if !f.exists {
-		model = cfg.Source.File
+	access, err := f.nextAccess(cfg)
+	if err != nil {
+		return err
 	}
-
 	text := f.Text
 	if strings.Contains(f.before, "\r\n") {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
 	}
-	return replace(f.Path, text, model)
+	return replace(f.Path, text, access)
+}
+
+// nextAccess returns who may use the file once it is written.
+func (f File) nextAccess(cfg *config.Config) (access, error) {
+	isNewSecret := f.IsSecret && !f.exists
+	isExposed := f.Hide && f.access.isPublic()
+	switch {
+	case isNewSecret, isExposed:
+		return accessOf(cfg.Cluster.KeyFile)
+	case f.exists:
+		return f.access, nil
+	default:
+		return accessOf(cfg.Source.File)
+	}
 }
 
 func (f File) restore() error {
 	if !f.exists {
 		return os.Remove(f.Path)
 	}
-	return replace(f.Path, f.before, f.Path)
+	return replace(f.Path, f.before, f.access)
 }
 
-// replace writes a file at once, with the owner and mode of a model. A link stays, and its target is written.
-func replace(path, text, model string) error {
-	info, err := os.Stat(model)
-	if err != nil {
-		return err
-	}
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+// replace writes a file at once. A link stays, and its target is written.
+func replace(path, text string, access access) error {
+	path = resolved(path)
+	if _, err := MakeDirectory(nil, filepath.Dir(path)); err != nil {
 		return err
 	}
 
-	err = util.ReplaceFile(path, util.UniqueName, func(to *os.File) error {
+	err := util.ReplaceFile(path, util.UniqueName, func(to *os.File) error {
 		_, err := to.WriteString(text)
-		owner := info.Sys().(*syscall.Stat_t)
-		return errors.Join(err, to.Chown(int(owner.Uid), int(owner.Gid)), to.Chmod(info.Mode().Perm()))
+		return errors.Join(err, access.giveTo(to))
 	})
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", path, util.WithoutPath(err))
 	}
 	return util.Sync(filepath.Dir(path))
+}
+
+// resolved returns a path without links, if the file exists.
+func resolved(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	return path
 }
 
 // mirror builds a view of the file system below root, in which the files have their new texts. All else is linked.

@@ -20,7 +20,8 @@ func WithHostOnly(shared, own string) (string, error) {
 
 	to.copyHostOnly(from, "", from.root)
 	if to.err == nil && share.Comparable(to.text) != share.Comparable(shared) {
-		to.err = fmt.Errorf("each line of a setting for this host must end in %q", strings.TrimSpace(share.HostOnly))
+		to.err = fmt.Errorf("begin each setting that ends in %q on a line of its own, and indent its further lines",
+			strings.TrimSpace(share.HostOnly))
 	}
 	return to.Text()
 }
@@ -67,11 +68,14 @@ func (y *YAML) copyChild(from *YAML, path, previous string, c child) {
 func (y *YAML) source(c child, column int) string {
 	end := y.end(c.value)
 	comment := share.HostOnly
+	text := y.text[y.start(c.key):end]
+	if share.IsHostOnly(text) { // its first line has the mark
+		comment = "\n"
+	}
 	if rest := y.text[end:y.nextLine(end)]; strings.Contains(rest, "#") {
 		comment = rest[len(strings.TrimRight(rest[:strings.IndexByte(rest, '#')], " \t")):]
 	}
-	return strings.ReplaceAll(y.text[y.start(c.key):end], "\n"+indentOf(c.key),
-		"\n"+strings.Repeat(" ", column)) + comment
+	return strings.ReplaceAll(text, "\n"+indentOf(c.key), "\n"+strings.Repeat(" ", column)) + comment
 }
 
 // insert adds marked lines to the mapping or list at a path: after the child at previous, or else before all.
@@ -83,7 +87,7 @@ func (y *YAML) insert(path, previous, lines string) {
 	switch {
 	case parent == nil:
 		above, name := cutLast(path)
-		y.insert(above, "", name+":"+share.HostOnly+indented(lines, "  "))
+		y.insert(above, "", name+":\n"+indented(lines, "  "))
 	case isEmpty(parent):
 		y.addLines(y.end(key), indented(lines, indentOf(key)+"  "))
 	case isFlow(parent) && parent.Kind == yaml.MappingNode && key != nil:

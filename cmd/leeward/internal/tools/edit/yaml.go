@@ -47,6 +47,12 @@ func (y *YAML) parse(text string) {
 		y.lines = append(y.lines, y.lines[len(y.lines)-1]+len(line))
 	}
 
+	if at := strings.IndexAny(text, "\u0085\u2028\u2029"); at >= 0 { // YAML counts them as the end of a line
+		y.err = fmt.Errorf("line %d has an invisible line break, as word processors write them: delete it",
+			strings.Count(text[:at], "\n")+1)
+		return
+	}
+
 	var doc yaml.Node
 	y.err = yaml.Unmarshal([]byte(text), &doc)
 	if y.err == nil && len(doc.Content) == 0 {
@@ -240,10 +246,12 @@ func (y *YAML) Remove(path string) {
 	at := slices.IndexFunc(siblings, func(c child) bool { return c.key == key })
 
 	from, to := y.start(key), y.end(value)
-	line := y.lines[key.Line-1]
-	lead := strings.TrimSpace(y.text[line:from])
+	if key == value && !isFlow(parent) { // the dash of an item may be on an earlier line
+		from = strings.LastIndexByte(y.text[:from], '-')
+	}
+	line := strings.LastIndexByte(y.text[:from], '\n') + 1
 	rest := strings.Trim(y.text[to:y.nextLine(to)], " \t\n,")
-	beginsLine := lead == "" || (lead == "-" && key == value)
+	beginsLine := strings.TrimSpace(y.text[line:from]) == ""
 	endsLine := rest == "" || rest[0] == '#'
 
 	switch {

@@ -33,6 +33,7 @@ func TestYAML(t *testing.T) {
 		{"a: [x, y, # why\n  z]\n", remove("a.1"), "a: [x,  # why\n  z]\n"},
 		{"a:\n  - {n: 1} # old\n  - {n: 2}\n", remove("a.0"), "a:\n  # old\n  - {n: 2}\n"},
 		{"a:\n  - n: 1\n  - n: 2\n    m: 3\nb: 1\n", remove("a.1"), "a:\n  - n: 1\nb: 1\n"},
+		{"a:\n  -\n    n: 1\n  -\n    n: 2\n", remove("a.0"), "a:\n  -\n    n: 2\n"},
 		{"a:\n  - n: 1\n    m: 3\n", remove("a.0.n"), "a:\n  - m: 3\n"},
 		{"a: {n: 1, m: \"3\"}\n", remove("a.m"), "a: {n: 1}\n"},
 		{"a:\n  - 2001:DB8::1 # six\n  - 192.0.2.1 # four\n", list("a", "192.0.2.2", "2001:db8::1"),
@@ -55,20 +56,24 @@ func TestWithHostOnly(t *testing.T) {
 		{"# top\na: 2\n", "d: {l: 1} !\n# top\na: 1\n", "d: {l: 1} !\n# top\na: 2\n"},
 		{"---\na: 2\n", "d: 1 !\n", "---\nd: 1 !\na: 2\n"},
 		{"z:\n    a: 2\n    b: 2\n", "z:\n  a: 1\n  d: 5m # mine !\n", "z:\n    a: 2\n    d: 5m # mine !\n    b: 2\n"},
-		{"a: 2\n", "z:\n  a: 1\n  d: 5m !\n", "z: !\n  d: 5m !\na: 2\n"},
+		{"a: 2\n", "z:\n  a: 1\n  d: 5m !\n", "z:\n  d: 5m !\na: 2\n"},
 		{"d:\n  m: 2\n", "d: {l: [1], k: 2} !\n", "d:\n  l: [1] !\n  k: 2 !\n  m: 2\n"},
 		{"d: {m: 2} # x\n", "d: {l: [1]} !\n", "d: {\n  l: [1], !\n  m: 2} # x\n"},
 		{"d: {m: 2}\n", "d: {l: 1, k: 2} !\n", "d: {\n  l: 1, !\n  k: 2, !\n  m: 2}\n"},
 		{"d: {\n  m: 2}\n", "d: {l: 1} !\n", "d: {\n  l: 1, !\n  m: 2}\n"},
-		{"d:\na: 2\n", "d:\n  l: 1 !\n", "d:\n  l: 1 !\na: 2\n"},
+		{"d:\n  l: 2 !\na: 2\n", "d:\n  l: 1 !\n", "d:\n  l: 1 !\na: 2\n"},
+		{"t:\n- u: a\n- u: b !\n  l: x\n", "t:\n- u: a\n- u: c !\n  l: y\n", "t:\n- u: a\n- u: c !\n  l: y\n"},
+		{"a: 2\nd: 1 # This host only (canary)\n", "a: 1\n", "a: 2\n"},
+		{"a: 2\nt: !\n- x\nd: { !\n  l: 1\n}\n", "a: 1\n", "a: 2\n"},
+		{"a: 2 # x\u2028\n", "d: 1 !\n", ""},
 		{"a: 2\n", "a: 1\nn: !\n  m: x !\n", "a: 2\nn: !\n  m: x !\n"},
 		{"t:\n  - a\n  - c\n", "t:\n  - a\n  - b !\n", "t:\n  - a\n  - b !\n  - c\n"},
 		{"d: {l: 2}\n", "d: {l: 1} !\n", ""},
-		{"a: 2\n", "n: !\n  m: x\n  o: y !\n", ""},
+		{"a: 2\n", "n: !\n  m: x\n  o: y !\n", "n: !\n  m: x\n  o: y !\na: 2\n"},
 	} {
 		own, want := mark(row.own), mark(row.want)
 		for range 2 {
-			got, err := WithHostOnly(share.WithoutHostOnly(row.shared), own)
+			got, err := WithHostOnly(share.WithoutHostOnly(mark(row.shared)), own)
 			if (want == "") != (err != nil) || (err == nil && got != want) {
 				t.Errorf("%q into %q: got %q, %v, want %q", own, row.shared, got, err, want)
 			}

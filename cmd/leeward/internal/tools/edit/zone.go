@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/miekg/dns"
 
@@ -20,7 +22,7 @@ type Record struct {
 	Name string // absolute, in lower case
 	Type uint16
 	TTL  uint32
-	Data string // of A, AAAA, NS and CNAME in lower case; the joined strings of TXT; "" for other types
+	Data string // of A, AAAA, NS and CNAME in lower case; the joined strings of TXT; all of HTTPS and SVCB; or ""
 }
 
 // RecordOf converts a record.
@@ -31,9 +33,40 @@ func RecordOf(rr dns.RR) Record {
 	case *dns.A, *dns.AAAA, *dns.NS, *dns.CNAME:
 		r.Data = strings.ToLower(dns.Field(rr, 1))
 	case *dns.TXT:
-		r.Data = strings.Join(rr.Txt, "")
+		r.Data = usualSpelling(strings.Join(rr.Txt, ""))
+	case *dns.HTTPS, *dns.SVCB:
+		r.Data = strings.TrimPrefix(rr.String(), h.String())
 	}
 	return r
+}
+
+var escape = regexp.MustCompile(`(?s)\\(\d{3}|.)`)
+
+// usualSpelling returns the text of a TXT record with only the escapes that it needs. A file and the API write the same
+// text in different ways, such as é and \195\169.
+func usualSpelling(text string) string {
+	plain := escape.ReplaceAllStringFunc(text, func(e string) string {
+		if octet, err := strconv.ParseUint(e[1:], 10, 8); err == nil && len(e) == len(`\000`) {
+			return string([]byte{byte(octet)})
+		}
+		return e[1:]
+	})
+
+	var usual strings.Builder
+	for len(plain) > 0 {
+		c, size := utf8.DecodeRuneInString(plain)
+		isInvalid := c == utf8.RuneError && size == 1
+		switch {
+		case c == '"', c == '\\':
+			usual.WriteString(`\` + plain[:size])
+		case c < ' ', isInvalid:
+			fmt.Fprintf(&usual, `\%03d`, plain[0])
+		default:
+			usual.WriteString(plain[:size])
+		}
+		plain = plain[size:]
+	}
+	return usual.String()
 }
 
 // Content returns the data as a zone file has them.
@@ -51,11 +84,16 @@ func (r Record) String() string {
 // QuoteTXT returns a text as the strings of a TXT record, each of which has at most 255 octets.
 func QuoteTXT(text string) string {
 	var parts []string
-	for part := range slices.Chunk([]byte(text), 255) {
-		parts = append(parts, `"`+string(part)+`"`)
+	for _, c := range character.FindAllString(text, -1) {
+		if len(parts) == 0 || len(parts[len(parts)-1]+c) > 255 {
+			parts = append(parts, "")
+		}
+		parts[len(parts)-1] += c
 	}
-	return strings.Join(parts, " ")
+	return strings.Join(util.Map(parts, func(part string) string { return `"` + part + `"` }), " ")
 }
+
+var character = regexp.MustCompile(`(?s)\\\d{3}|\\?.`)
 
 // Change adds or removes a record, or changes its data.
 type Change struct {
@@ -285,7 +323,7 @@ func (e entry) with(r Record) (text string) {
 
 // withTXT rewrites only the strings that change, so that a policy of several lines keeps them.
 func (e entry) withTXT(data string) string {
-	strs := e.Record.(*dns.TXT).Txt
+	strs := util.Map(e.Record.(*dns.TXT).Txt, usualSpelling)
 	first, last := 0, len(strs)-1
 	for first < last && strings.HasPrefix(data, strs[first]) {
 		data = data[len(strs[first]):]

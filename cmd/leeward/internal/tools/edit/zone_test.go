@@ -34,6 +34,8 @@ func TestZoneFile(t *testing.T) {
 		{"t TXT ( \"a; \" ; 1\n \"b; \" ; 2\n c )\n", Change{txt("a; b; c"), txt("a; x; c")},
 			"t TXT ( \"a; \" ; 1\n \"x; \" ; 2\n c )\n"},
 		{"t TXT \"a\" \"b\"\n", Change{txt("ab"), txt("a")}, "t TXT \"a\" \n"},
+		{`t TXT "caf\195\169 \"" b` + "\n", Change{txt(`café \"b`), txt(`café \"c`)}, `t TXT "caf\195\169 \"" "c"` + "\n"},
+		{"t TXT a\n", Change{txt("a"), txt(long[1:] + `\"`)}, `t TXT "` + long[1:] + `" "\""` + "\n"},
 		{"t TXT a\n", Change{txt("a"), txt(long + "y")}, "t TXT \"" + long + "\" \"y\"\n"},
 		{"$GENERATE 1-2 w$ A 192.0.2.$\n", Change{From: a("w1", "192.0.2.1")}, ""},
 	} {

@@ -176,7 +176,7 @@ func (n *node) model(s site) (siteState, error) {
 
 	if only := n.listed()[0]; len(n.listed()) == 1 {
 		for _, z := range n.zones {
-			if len(nameServersOf(z, only.Name)) > 0 && (best.zone == nil || isHub(z)) {
+			if len(n.nameServersOf(z, only.Name)) > 0 && (best.zone == nil || isHub(z)) {
 				best = siteState{zone: z, addresses: only.Addresses}
 			}
 		}

@@ -3,6 +3,7 @@ package manage
 import (
 	"context"
 
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/node/share"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
@@ -15,6 +16,8 @@ type job struct {
 	*node
 	again   string // the command
 	leaving string // name of a node that need not take part; "": none
+
+	drains []api.DrainRequest // for addresses that the job brings in
 
 	changedConfig bool
 	elsewhere     []*change.Zone // zones that need a change, but are not edited on this host
@@ -30,7 +33,7 @@ func (j *job) run(ctx context.Context, editConfig func(*edit.YAML), records reco
 	}
 	j.changedConfig = main.Changes()
 
-	plan := change.Plan{Config: j.cfg, Settings: []change.File{main}}
+	plan := change.Plan{Config: j.cfg, Settings: []change.File{main}, Drains: j.drains}
 	for _, z := range j.zones {
 		changes, err := records(z)
 		switch {
@@ -54,7 +57,7 @@ func (j *job) run(ctx context.Context, editConfig func(*edit.YAML), records reco
 	if err := j.Commit(plan); err != nil {
 		return err
 	}
-	return j.CatchUp(j.cfg) // an earlier run may have been killed before the reload
+	return j.CatchUp() // an earlier run may have been killed before the reload
 }
 
 // editedConfig returns the configuration after an edit. The other nodes will fetch it, so they must be able to.

@@ -6,6 +6,7 @@
 //	add.go      adds a site
 //	servers.go  adds, replaces and removes a server
 //	job.go      the part that these three have in common
+//	drains.go   keeps visitors away from a new server, if they are kept away from the old one
 //	records.go  what that means for the records
 //	steps.go    what the user does afterwards
 //	sync.go     fetches the settings of another node
@@ -34,23 +35,26 @@ import (
 // node is the running node on this host.
 type node struct {
 	change.Host
-	cfg    *config.Config
-	status api.Status
-	zones  []*change.Zone
+	cfg       *config.Config
+	status    api.Status
+	zones     []*change.Zone
+	addresses map[string][]netip.Addr // of each name in the zones
 }
 
 // load reads the configuration of a host, which must list the nodes.
 func load(h change.Host) (*config.Config, error) {
 	cfg, err := h.Load(h.File)
 	if err != nil {
-		return nil, err
+		return nil, change.Refuse("nothing was changed, because this host's configuration has errors. "+
+			"Correct them, and repeat the command:\n%w", err)
 	}
 
 	isYAML := slices.Contains([]string{".yaml", ".yml"}, strings.ToLower(filepath.Ext(h.File)))
 	switch {
 	case cfg.Cluster == nil || len(cfg.Cluster.Nodes) == 0:
 		return nil, change.Refuse("%s has no cluster.nodes, which this command needs. "+
-			"List the nodes there, or edit the files by hand: docs/running/cluster.md", h.File)
+			"On a new host, begin with leeward init or leeward join. "+
+			"Otherwise list the nodes there, or edit the files by hand: docs/running/cluster.md", h.File)
 	case !isYAML:
 		return nil, change.Refuse("this command edits only YAML: edit %s and the zones by hand", h.File)
 	case cfg.Admin.Socket == "":
@@ -68,8 +72,21 @@ func open(h change.Host) (n *node, err error) {
 	if n.status, err = server.Status(); err != nil {
 		return nil, err
 	}
-	n.zones, err = change.Zones(server, "")
-	return n, err
+	if n.zones, err = change.Zones(server, ""); err != nil {
+		return nil, err
+	}
+
+	n.addresses = map[string][]netip.Addr{}
+	for _, z := range n.zones {
+		if z.Source == "file" && z.Waiting != nil { // a plan is made from the records in service
+			return nil, change.Refuse("nothing was changed: an edit of zone %s is not in service yet. "+
+				"Wait for it, or end its wait with: leeward reload %[1]s", z.Name())
+		}
+		for _, r := range util.Filter(z.Records, isAddress) {
+			n.addresses[r.Name] = append(n.addresses[r.Name], addressOf(r))
+		}
+	}
+	return n, nil
 }
 
 func (n *node) listed() []config.ListedNode { return n.cfg.Cluster.Nodes }

@@ -19,8 +19,15 @@ import (
 // afterName returns the rest of a host name that begins with the name of a node.
 func afterName(host, node string) (rest string, ok bool) {
 	rest, ok = strings.CutPrefix(host, strings.ToLower(node))
-	hasOwnLabel := strings.HasPrefix(rest, ".") || strings.HasPrefix(rest, "-leeward.")
+	hasOwnLabel := strings.HasPrefix(rest, ".") || strings.HasPrefix(rest, outsideSuffix)
 	return rest, node != "" && ok && hasOwnLabel
+}
+
+const outsideSuffix = "-leeward."
+
+// isOutsideName reports whether a host name is one that leeward init makes for a node at the DNS hoster.
+func isOutsideName(host, node string) bool {
+	return node != "" && strings.HasPrefix(host, strings.ToLower(node)+outsideSuffix)
 }
 
 // nameServers returns the NS records at the apex of a zone.
@@ -28,15 +35,20 @@ func nameServers(z *change.Zone) []edit.Record {
 	return util.Filter(z.Records, func(r edit.Record) bool { return r.Type == dns.TypeNS && r.Name == z.Origin })
 }
 
-// nameServersOf returns those of them that are named after a node.
-func nameServersOf(z *change.Zone, node string) []edit.Record {
-	return util.Filter(nameServers(z), func(r edit.Record) bool { _, ok := afterName(r.Data, node); return ok })
+// nameServersOf returns those of them that are named after a node, and lead to a node. The name alone proves nothing:
+// other providers have an ns2, too.
+func (n *node) nameServersOf(z *change.Zone, name string) []edit.Record {
+	return util.Filter(nameServers(z), func(r edit.Record) bool {
+		_, isNamed := afterName(r.Data, name)
+		leadsToNode := slices.ContainsFunc(n.addresses[r.Data], n.isNodeAddress)
+		return isOutsideName(r.Data, name) || (isNamed && leadsToNode)
+	})
 }
 
 // nameServerLike returns the NS record that a node would have in a zone, judging by that of another node.
 func (n *node) nameServerLike(z *change.Zone, name string) (edit.Record, bool) {
 	for _, other := range n.otherThan(name) {
-		for _, r := range nameServersOf(z, other) {
+		for _, r := range n.nameServersOf(z, other) {
 			rest, _ := afterName(r.Data, other)
 			r.Data = strings.ToLower(name) + rest
 			return r, true
@@ -68,7 +80,7 @@ func (n *node) isHostInUse(name string) bool {
 
 // nameServerChanges returns the changes that make a node a name server of a zone, if the others are.
 func (n *node) nameServerChanges(z *change.Zone, s server) (changes []edit.Change) {
-	if r, ok := n.nameServerLike(z, s.Name); ok && len(nameServersOf(z, s.Name)) == 0 {
+	if r, ok := n.nameServerLike(z, s.Name); ok && !slices.Contains(targetsOf(nameServers(z)), r.Data) {
 		changes = append(changes, edit.Change{To: r})
 	}
 	if host, ttl, ok := n.hostLike(z, s.Name); ok {
@@ -142,11 +154,10 @@ func (m move) isOld(a netip.Addr) bool { return slices.Contains(m.old.Addresses,
 
 // isOwnHost reports whether a name server is the old server: by its addresses if a zone has them, or else by its name.
 func (m move) isOwnHost(host string) bool {
-	if z := m.zoneOf(host); z != nil {
-		addresses := addressesOf(recordsAt(z.Records, host))
-		return len(addresses) > 0 && isSubset(addresses, slices.Concat(m.old.Addresses, m.next.Addresses))
+	if addresses := m.addresses[host]; len(addresses) > 0 {
+		return isSubset(addresses, slices.Concat(m.old.Addresses, m.next.Addresses))
 	}
-	return m.isNamedAfterIt(host)
+	return isOutsideName(host, m.old.Name) || isOutsideName(host, m.next.Name)
 }
 
 func (m move) isNamedAfterIt(host string) bool {
@@ -223,6 +234,19 @@ func isSteered(policies map[string]policy, name string) bool {
 		}
 	}
 	return false
+}
+
+// leftWithOneServer returns the names that lose their last standby.
+func (m move) leftWithOneServer() (names []string) {
+	for _, z := range m.zones {
+		for _, r := range util.Filter(z.Records, isPolicy) {
+			before := policy(r.Data)
+			if len(before.servers()) > 1 && len(before.moved(m.to).servers()) == 1 {
+				names = append(names, strings.TrimSuffix(strings.TrimPrefix(r.Name, policyLabel), "."))
+			}
+		}
+	}
+	return names
 }
 
 // remaining returns the records that still have an old address after the changes.

@@ -175,6 +175,14 @@ func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) er
 		return change.Refuse("no node and no record has the address %s", oldWord)
 	}
 
+	if err := checkFamilies(oldWord, old, next); err != nil {
+		return err
+	}
+	if !n.mentions(old) {
+		n.Printf("No node and no record has %s, and %s is in use already. "+
+			"If you meant the opposite: leeward node replace %[2]s %[1]s\n", oldWord, newWord)
+	}
+
 	m := newMove(n, old, next)
 	if !n.try(ctx, m.trials()) {
 		return change.Refuse("nothing was changed, because visitors would get a server that fails. "+
@@ -182,10 +190,29 @@ func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) er
 	}
 
 	job := job{node: n, again: "leeward node replace " + wordOf(old) + " " + newWord, leaving: old.Name}
+	job.drains = m.drains()
 	if err := job.run(ctx, func(y *edit.YAML) { n.replaceEntry(y, next) }, m.changes); err != nil {
 		return err
 	}
 	return job.stepsOfReplace(m)
+}
+
+// checkFamilies refuses to drop an address family that the user has not mentioned. Only the user knows whether the host
+// stays, and keeps that address.
+func checkFamilies(oldWord string, old, next server) error {
+	given, _ := setup.ParseServer(oldWord) // the name of a node gives no addresses, and means all
+	if len(given.Addresses) == 0 {
+		return nil
+	}
+
+	for _, a := range old.Addresses {
+		if !slices.ContainsFunc(slices.Concat(given.Addresses, next.Addresses), sameFamily(a)) {
+			return change.Refuse("nothing was changed: that server also has the address %s.\n"+
+				"To keep it: leeward node replace %s %s,%[1]s\n"+
+				"To give it up: leeward node replace %[2]s %[3]s", a, wordOf(old), wordOf(next))
+		}
+	}
+	return nil
 }
 
 func (n *node) refuseSelf() error {
@@ -238,8 +265,8 @@ func RemoveNode(ctx context.Context, h change.Host, word string) error {
 	}
 	old, err := n.find(word)
 	if err != nil && isNodeName(word) {
-		n.Printf("%s is not a node: nothing was changed.\n", word)
-		return nil
+		n.Printf("%s is not a node. If another node still lists it, run there: leeward sync\n", word)
+		return n.CatchUp() // an earlier run may have been killed before the reload
 	}
 	if err != nil {
 		return err

@@ -107,16 +107,18 @@ func (j *job) addAddresses(s *steps, hosts []string, addresses []netip.Addr) {
 		lines := util.Map(addresses, func(a netip.Addr) string { return formLine(addressRecord(host, 0, a)) })
 		if z := j.zoneOf(host); z == nil {
 			atHoster = append(atHoster, lines...)
-		} else if slices.ContainsFunc(nameServers(z), func(r edit.Record) bool {
-			return dns.IsSubDomain(z.Origin,
-				r.Data)
-		}) {
+		} else if needsGlue(z) {
 			glue = append(glue, lines...)
 		}
 	}
 	s.addList("At the DNS hoster, give the name server these records, and no others (at Cloudflare: DNS only):",
 		atHoster)
 	s.addList("At the registrar, give the name server these glue records, and no others:", glue)
+}
+
+// needsGlue reports whether a zone has a name server whose name is in the zone itself.
+func needsGlue(z *change.Zone) bool {
+	return slices.ContainsFunc(nameServers(z), func(r edit.Record) bool { return dns.IsSubDomain(z.Origin, r.Data) })
 }
 
 // formLine returns a record as a hoster's form shows it.
@@ -182,6 +184,10 @@ func (j *job) stepsOfReplace(m move) error {
 		}
 	}
 	j.addElsewhere(&s)
+	if len(j.elsewhere) > 0 {
+		j.Printf("Some zones keep the old address until the step for them below. "+
+			"Until then, leeward join and leeward status still test %s.\n", m.old.Addresses[0])
+	}
 
 	j.addAddresses(&s, m.hosts, m.next.Addresses)
 	if name != "" && len(m.hosts) == 0 {
@@ -220,9 +226,11 @@ func (j *job) stepsOfRemove(m move) error {
 	}
 	j.addElsewhere(&s)
 
-	if name != "" {
-		s.addList("At the DNS hoster or registrar, remove these records if they exist:",
-			m.outsideRecords(j.delegationsOf(name)))
+	if outside := m.outsideRecords(j.delegationsOf(name)); name != "" && len(outside) > 0 {
+		s.addList("At the DNS hoster or registrar, remove these records if they exist:", outside)
+	} else if name != "" {
+		s.add("If %s is a name server, remove it from the NS records: in your zones, and at the DNS hoster or "+
+			"registrar.", name)
 	}
 	if runs {
 		s.add("Wait until resolvers have forgotten them: for their TTL, or two days after a change at a registrar.")
@@ -234,6 +242,9 @@ func (j *job) stepsOfRemove(m move) error {
 	}
 
 	j.print(s)
+	if names := m.leftWithOneServer(); len(names) > 0 {
+		j.Printf("warning: these names now have one server, and no failover:%s\n", listOf(names))
+	}
 	if name != "" && len(j.listed()) == 2 {
 		j.Printf("warning: with one node there is no failover, and some registries require two name servers\n")
 	}

@@ -51,19 +51,31 @@ func Sync(ctx context.Context, h change.Host, o SyncOptions) error {
 		return err
 	}
 
+	printUnshared(h, cfg)
 	relation := share.Same
 	if !from.Same {
 		relation = historyOf(cfg).Compare(from.History)
 	}
 	if relation == share.Same {
-		return keep(h, cfg, "This host has the same settings as "+from.Node.Name+".")
+		return keep(h, "This host has the same settings as "+from.Node.Name+".")
 	}
 	if relation == share.Newer && o.From == "" {
-		return keep(h, cfg, "This host has newer settings than "+from.Node.Name+`. Run "leeward sync" there.`)
+		return keep(h, "This host has newer settings than "+from.Node.Name+`. Run "leeward sync" there.`)
 	}
 
 	s := syncing{Host: h, cfg: cfg, from: from, losesEdit: relation != share.Older, confirm: o.Confirm}
+	s.keepsOld = s.losesEdit || historyOf(cfg).Has(from.Settings.Digest())
 	return s.take()
+}
+
+// printUnshared names the secret files that the command does not compare, because they are in another directory.
+func printUnshared(h change.Host, cfg *config.Config) {
+	directory := filepath.Dir(h.File)
+	for _, path := range slices.Sorted(maps.Keys(cfg.Source.SecretFiles())) {
+		if !strings.HasPrefix(path, directory+"/") {
+			h.Printf("not compared: %s is outside %s. If it has changed, copy it yourself\n", path, directory)
+		}
+	}
 }
 
 func peersNamed(cfg *config.Config, name string) ([]config.ListedNode, error) {
@@ -109,6 +121,9 @@ func source(h change.Host, answers []share.Answer) (*share.Answer, error) {
 			hasUnusedEdit = hasUnusedEdit || a.Refusal == share.NotLoaded
 		}
 	}
+	if slices.ContainsFunc(answers, func(a share.Answer) bool { return a.Refusal == share.NotListed }) {
+		reasons = append(reasons, "If this host was removed or replaced, run here: systemctl disable --now leeward")
+	}
 	if newest == nil || hasUnusedEdit {
 		return nil, errors.New("nothing was changed: " + strings.Join(reasons, "\n"))
 	}
@@ -120,8 +135,8 @@ func source(h change.Host, answers []share.Answer) (*share.Answer, error) {
 }
 
 // keep leaves the files as they are, and makes sure that the server uses them.
-func keep(h change.Host, cfg *config.Config, why string) error {
-	err := h.CatchUp(cfg)
+func keep(h change.Host, why string) error {
+	err := h.CatchUp()
 	if h.Result.Changed {
 		h.Printf("The server has now loaded the files of this host.\n")
 	}
@@ -137,6 +152,7 @@ type syncing struct {
 	cfg       *config.Config
 	from      *share.Answer
 	losesEdit bool // this host has an edit that the other lacks
+	keepsOld  bool // it loses an edit, or goes back to earlier settings, perhaps from a backup
 	confirm   func(question string) error
 }
 
@@ -150,11 +166,11 @@ func (s syncing) take() error {
 	if err := s.Commit(change.Plan{Config: s.cfg, Settings: files, Review: review}); err != nil {
 		return err
 	}
-	if err := s.CatchUp(s.cfg); err != nil { // an earlier edit may still need a new process
+	if err := s.CatchUp(); err != nil { // an earlier edit may still need a new process
 		return err
 	}
 	s.Printf("This host now has the settings of %s.\n", s.from.Node.Name)
-	if s.losesEdit {
+	if s.keepsOld {
 		s.Printf("The replaced files are kept as NAME.old.\n")
 	}
 	return nil
@@ -170,7 +186,7 @@ func (s syncing) files() ([]change.File, error) {
 		return nil, fmt.Errorf("cannot keep the lines for this host: %w. Correct it here or on %s", err,
 			s.from.Node.Name)
 	}
-	main.KeepOld = s.losesEdit
+	main.KeepOld, main.Hide = s.keepsOld, s.from.Settings.IsHidden
 
 	files := []change.File{main}
 	for _, name := range slices.Sorted(maps.Keys(s.from.Settings.Secrets)) {
@@ -183,7 +199,7 @@ func (s syncing) files() ([]change.File, error) {
 			return nil, err
 		}
 		f.Text, f.IsSecret = s.from.Settings.Secrets[name], true
-		f.KeepOld = s.losesEdit || s.isUnrelated(f)
+		f.KeepOld = s.keepsOld || s.isUnrelated(f)
 		files = append(files, f)
 	}
 	return files, nil

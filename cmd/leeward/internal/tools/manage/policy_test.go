@@ -1,0 +1,37 @@
+package manage
+
+import (
+	"net/netip"
+	"testing"
+)
+
+func TestPolicyWith(t *testing.T) {
+	for from, want := range map[policy]policy{
+		"v=steer1; policy=failover;":              "v=steer1; policy=failover; check=new",
+		"v=steer1;CHECK = old ;expect=a;;check=b": "v=steer1;CHECK = new ;expect=a;;check=b",
+	} {
+		if got := from.with("check", "new"); got != want {
+			t.Errorf("%q: got %q, want %q", from, got, want)
+		}
+	}
+}
+
+func TestPolicyMoved(t *testing.T) {
+	to := map[netip.Addr]netip.Addr{
+		netip.MustParseAddr("192.0.2.1"):   netip.MustParseAddr("192.0.2.9"),
+		netip.MustParseAddr("192.0.2.2"):   {},
+		netip.MustParseAddr("2001:db8::2"): {},
+	}
+	for from, want := range map[policy]policy{
+		"v=steer1; order=192.0.2.1,192.0.2.10":                     "v=steer1; order=192.0.2.9,192.0.2.10",
+		"v=steer1; order=192.0.2.2+[2001:DB8::2], 192.0.2.3":       "v=steer1; order=192.0.2.3",
+		"v=steer1; order=192.0.2.3+[2001:db8::2],192.0.2.1":        "v=steer1; order=192.0.2.3,192.0.2.9",
+		"v=steer1; order=192.0.2.2; policy=failover":               "v=steer1; policy=failover",
+		"v=steer1; expect=192.0.2.1; check=http://192.0.2.1/":      "v=steer1; expect=192.0.2.1; check=http://192.0.2.1/",
+		"v=steer1; only=192.0.2.1/32:192.0.2.1; order=192.0.2.100": "v=steer1; only=192.0.2.1/32:192.0.2.9; order=192.0.2.100",
+	} {
+		if got := from.moved(to); got != want {
+			t.Errorf("%q: got %q, want %q", from, got, want)
+		}
+	}
+}
