@@ -12,11 +12,9 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -100,19 +98,6 @@ func makeDirectory(made []string, dir string) ([]string, error) {
 func (f file) fill(to *os.File) error {
 	_, err := to.WriteString(f.Text)
 	return errors.Join(err, f.permit(to.Name()))
-}
-
-// permit sets the group and mode. Only the owner can read a secret, and the group leeward if root has written it.
-func (f file) permit(path string) error {
-	mode := f.Mode & 0o700
-	if f.Mode&0o004 != 0 {
-		mode = f.Mode & 0o755
-	} else if group, missing := user.LookupGroup("leeward"); missing == nil && os.Geteuid() == 0 {
-		if gid, invalid := strconv.Atoi(group.Gid); invalid == nil && os.Chown(path, -1, gid) == nil {
-			mode |= mode & 0o500 >> 3
-		}
-	}
-	return os.Chmod(path, mode)
 }
 
 // readShared returns the configuration in dir, followed by the files there that it names, except zones.

@@ -94,7 +94,7 @@ func (h Installer) initAgain(ctx context.Context, s Plan) error {
 		if !ok || len(among(listed.Addresses, server.addresses()...)) < len(server.addresses()) {
 			return change.Refuse("nothing was changed: this host is set up, and its nodes do not have %s.\n"+
 				"To add it as a name server: leeward node add %[1]s\n"+
-				"To put it in the place of another server: leeward node replace OLD %[1]s", server.word())
+				"To correct a mistyped address, or to replace a server: leeward node replace OLD %[1]s", server.word())
 		}
 		s.hosts[i].name = listed.Name
 	}
@@ -120,6 +120,10 @@ func (h Installer) initAgain(ctx context.Context, s Plan) error {
 	if len(plan.Zones) > 0 && len(s.hosts) > 1 {
 		s.printChanges(h.Out)
 		h.Printf("%s", s.delegation(1))
+	}
+	if len(plan.Zones) > 0 {
+		h.Printf("If an earlier domain was mistyped, delete its files in %s, and run: leeward reload\n",
+			cfg.Zones.Directory)
 	}
 	if len(plan.Settings) > 0 && len(cfg.Cluster.Nodes) > 1 {
 		h.Printf("On each other node that has joined, run: leeward sync\n")
@@ -190,8 +194,8 @@ func recordsOf(cfg *config.Config, origin zones.Name) (records []edit.Record, ex
 func (h Installer) compareSite(s Plan, records []edit.Record) error {
 	name := s.steeredName()
 	if !slices.ContainsFunc(records, func(r edit.Record) bool { return r.Name == name }) {
-		return change.Refuse("nothing was changed: this host is set up already. To add the site, run: leeward add %s",
-			s.checkURL())
+		return change.Refuse("nothing was changed: this host is set up already. To add the site, run: leeward add %s\n"+
+			"If the earlier name was mistyped, then delete its records from the zone file", s.checkURL())
 	}
 
 	for _, r := range records {
@@ -291,7 +295,23 @@ func (h Installer) install(ctx context.Context, files []file, peers []share.Answ
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	return h.write(cfg, append(files, util.Filter(lost, h.isFree)...))
+	if err := h.write(cfg, append(files, util.Filter(lost, h.isFree)...)); err != nil {
+		return err
+	}
+	return h.printWarnings()
+}
+
+// printWarnings prints the warnings of the installed configuration, such as of a secret that all users can read.
+func (h Installer) printWarnings() error {
+	cfg, err := h.load(h.directory())
+	if err != nil || len(cfg.Warnings) == 0 {
+		return err
+	}
+	for _, warning := range cfg.Warnings {
+		h.Printf("warning: %s\n", warning)
+	}
+	h.Printf("Correct this, and repeat the command.\n")
+	return nil
 }
 
 func (h Installer) load(dir string) (*config.Config, error) {
@@ -327,36 +347,75 @@ func (h Installer) try(files []file) (*config.Config, error) {
 
 // write replaces the example by the files. If that changes anything, it first stops the server.
 func (h Installer) write(cfg *config.Config, files []file) error {
+	for _, f := range files {
+		if h.isFree(f) && !h.rewrites(f) {
+			continue
+		}
+		if err := h.letServerRead(h.path(f.Name)); err != nil {
+			return err
+		}
+	}
+
 	fresh := util.Filter(files, h.isFree)
 	if hasService() && (len(fresh) > 0 || h.isExample(exampleZone)) {
 		if err := systemctl("stop"); err != nil {
 			return err
 		}
 	}
+	if err := h.removeExample(cfg); err != nil {
+		return err
+	}
 
+	made, err := makeDirectory(nil, cmp.Or(cfg.Zones.Directory, h.directory()))
+	if len(made) > 0 {
+		h.Result.Changed = true
+	}
+	if err != nil {
+		return err
+	}
+	return h.create(fresh)
+}
+
+// rewrites reports whether a file is the owner's configuration, and gets lines for this host.
+func (h Installer) rewrites(f file) bool {
+	isOwners := h.text(configName) != "" && !h.isExample(configName)
+	return f.Name == configName && isOwners && slices.Contains(h.replaces, configName)
+}
+
+func (h Installer) removeExample(cfg *config.Config) error {
 	if h.isExample(exampleZone) { // the server would go on to serve its saved copy
+		h.Result.Changed = true
 		saved := journal.Directory(filepath.Join(cfg.State.Directory, "zones"))
 		if err := cmp.Or(saved.Drop(zones.HostName("example")), os.Remove(h.path(exampleZone))); err != nil {
 			return err
 		}
 	}
 
-	_, err := makeDirectory(nil, cmp.Or(cfg.Zones.Directory, h.directory()))
-	if err == nil && h.isExample(configName) {
-		err = os.Remove(h.path(configName))
+	if h.isExample(configName) {
+		return os.Remove(h.path(configName))
 	}
-	for _, f := range fresh {
+	return nil
+}
+
+// create writes files, and keeps those that they replace as NAME.old. The configuration keeps its owner and mode.
+func (h Installer) create(files []file) (err error) {
+	isRewrite := slices.ContainsFunc(files, h.rewrites)
+	for _, f := range files {
 		if err == nil && slices.Contains(h.replaces, f.Name) && h.text(f.Name) != "" {
 			err = os.Rename(h.path(f.Name), h.path(f.Name)+".old")
 		}
 	}
 	if err == nil {
-		err = createAll(h.directory(), fresh)
+		err = createAll(h.directory(), files)
+	}
+	if err == nil && isRewrite {
+		err = copyAccess(h.path(configName), h.path(configName)+".old")
 	}
 	for _, f := range files {
-		err = cmp.Or(err, f.permit(h.path(f.Name)), util.Sync(filepath.Dir(h.path(f.Name))))
+		err = cmp.Or(err, util.Sync(filepath.Dir(h.path(f.Name))))
 	}
-	lasting := util.Filter(fresh, func(f file) bool { return f.Name != state.NewFile })
+
+	lasting := util.Filter(files, func(f file) bool { return f.Name != state.NewFile })
 	if err == nil && len(lasting) > 0 {
 		reportWritten(h.Host, h.directory(), lasting)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -70,8 +71,7 @@ func (h Installer) joinAgain(ctx context.Context, line []file) error {
 			files = append(files, f)
 		case f.Name == keyName && !isEqual:
 			return change.Refuse("nothing was changed: %s was edited, or belongs to another cluster, or the gossip "+
-				"key "+
-				"has changed since the line was printed. See docs/running/cluster.md", h.File)
+				"key has changed since the line was printed. See docs/running/cluster.md", h.File)
 		case !isEqual:
 			differs = true
 		}
@@ -157,13 +157,15 @@ func withSettings(line []file, s share.Settings) ([]file, error) {
 //	is seen with an address that it does not have    node, with its name and local address
 //	is behind NAT                                    dns.listen: the default includes the address of systemd-resolved
 //	has another program on 127.0.0.1:53              dns.listen
-func (h Installer) adapt(cfg *config.Config, f file, peers []share.Answer) (string, error) {
+func (h Installer) adapt(cfg *config.Config, f file, peers []share.Answer) (text string, err error) {
 	self, isFound := h.ownEntry(cfg, f)
-	own := ""
+	text = f.Text
 	if name, local, ok := h.behindNAT(peers); ok && (!isFound || !h.Has(self.Local)) {
 		self, isFound = cfg.Cluster.Nodes[max(0, slices.IndexFunc(cfg.Cluster.Nodes, isNamed(name)))], true
+		if text, err = withNode(withAddress(text, self.Local, local), name, local); err != nil {
+			return "", err
+		}
 		self.Local = local
-		own = fmt.Sprintf("node: {name: %s, local: %q}%s", edit.Scalar(name), local, share.HostOnly)
 		h.Printf("This host is %s, behind NAT: it has %s, and the others see it as %s.\n", name, local,
 			self.Addresses[0])
 	}
@@ -176,14 +178,51 @@ func (h Installer) adapt(cfg *config.Config, f file, peers []share.Answer) (stri
 	if !isTaken {
 		listen = append(listen, "127.0.0.1")
 	}
-	if (isTaken || self.Local.IsValid()) && !edit.NewYAML(f.Text).Has("dns.listen") {
-		own += fmt.Sprintf(`dns: {listen: ["%s:53"]}`, strings.Join(listen, `:53", "`)) + share.HostOnly
+	if (isTaken || self.Local.IsValid()) && !edit.NewYAML(text).Has("dns.listen") {
+		own := fmt.Sprintf(`dns: {listen: ["%s:53"]}`, strings.Join(listen, `:53", "`))
+		return edit.WithHostOnly(text, own+share.HostOnly)
+	}
+	return text, nil
+}
+
+// withAddress replaces an address in the lines that are for this host only.
+func withAddress(text string, old, next netip.Addr) string {
+	replace := func(word string) string {
+		if a, err := netip.ParseAddr(word); err == nil && a == old {
+			return next.String()
+		}
+		if at, err := netip.ParseAddrPort(word); err == nil && at.Addr() == old {
+			return netip.AddrPortFrom(next, at.Port()).String()
+		}
+		return word
 	}
 
-	if own == "" {
-		return f.Text, nil
+	words := regexp.MustCompile(`\[[\w:]+\]:\d+|[\w.:]+`)
+	lines := strings.SplitAfter(text, "\n")
+	for i, line := range lines {
+		if share.IsHostOnly(line) {
+			lines[i] = words.ReplaceAllStringFunc(line, replace)
+		}
 	}
-	return edit.WithHostOnly(f.Text, own)
+	return strings.Join(lines, "")
+}
+
+// withNode sets node.name and node.local for this host only: in the lines that it has for them, or else in new ones.
+func withNode(text, name string, local netip.Addr) (string, error) {
+	for _, s := range []struct{ key, value string }{{"name", name}, {"local", local.String()}} {
+		y := edit.NewYAML(text)
+		y.Set("node."+s.key, edit.Scalar(s.value))
+		next, err := y.Text()
+		if err == nil && share.Comparable(next) != share.Comparable(text) {
+			own := fmt.Sprintf("node: {%s: %s}", s.key, edit.Scalar(s.value))
+			next, err = edit.WithHostOnly(text, own+share.HostOnly)
+		}
+		if err != nil {
+			return "", err
+		}
+		text = next
+	}
+	return text, nil
 }
 
 func isNamed(name string) func(config.ListedNode) bool {
@@ -214,16 +253,22 @@ func (h Installer) unknownHost(cfg *config.Config, peers []share.Answer) error {
 	for _, n := range cfg.Cluster.Nodes {
 		listed = append(listed, n.Addresses...)
 	}
-	address := "ADDRESS"
-	for _, a := range util.Filter(peers, func(a share.Answer) bool { return a.Seen.IsValid() }) {
-		address = a.Seen.String()
-	}
+	problem := fmt.Sprintf("cannot tell which entry of cluster.nodes is this host: they have %v, and it has %v",
+		listed, util.Filter(h.Addresses, netip.Addr.IsGlobalUnicast))
 
-	return fmt.Errorf("cannot tell which entry of cluster.nodes is this host: they have %v, and it has %v.\n"+
+	seen := util.Filter(peers, func(a share.Answer) bool { return a.Seen.IsValid() })
+	if len(seen) == 0 {
+		return fmt.Errorf("%s.\n"+
+			"Behind NAT, it learns that from another node, but none has told it. Start one, open its port %d, and "+
+			"repeat this command.\n"+
+			"Or give this host to leeward init as PUBLIC,PRIVATE, and copy the new files to all hosts",
+			problem, cfg.Cluster.Listen.Port())
+	}
+	return fmt.Errorf("%s.\n"+
 		"On a node that runs, add this host with \"leeward node add %s\", or let it replace a server with "+
-		"\"leeward node replace OLD %[3]s\". Then repeat this command.\n"+
+		"\"leeward node replace OLD %[2]s\". Then repeat this command.\n"+
 		"If NAT gives this host another address when it sends, write it there as PUBLIC,PRIVATE",
-		listed, util.Filter(h.Addresses, netip.Addr.IsGlobalUnicast), address)
+		problem, seen[len(seen)-1].Seen)
 }
 
 // isLoopbackTaken reports whether another program than the service has port 53 of 127.0.0.1.
@@ -243,7 +288,7 @@ func isLoopbackTaken() bool {
 //	lacks either                       have equal copies     these; for a new standby, none
 //	lacks either                       have unequal copies   error, because serials do not tell which is newer
 //	lacks either                       have a private copy   error, unless the configuration keeps it private
-//	lacks either                       none answers          error, unless it has zone files, or is a configured standby
+//	lacks either                       none answers          error, unless it has zone files or is a set-up standby
 func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []file) ([]file, error) {
 	self, err := share.Dialer(cfg)
 	if err != nil {

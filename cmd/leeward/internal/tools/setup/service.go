@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
@@ -61,7 +63,9 @@ func (h Installer) Start(ctx context.Context, copied bool) error {
 		return err
 	}
 
-	_ = os.Remove(h.path(state.NewFile)) // the server has read it
+	if os.Remove(h.path(state.NewFile)) == nil { // the server has read it
+		h.Result.Changed = true
+	}
 	if h.Result.Changed && len(cfg.Incidents.Webhooks) > 0 {
 		if err := os.WriteFile(h.path(untestedFile), nil, public); err != nil {
 			return err
@@ -71,6 +75,10 @@ func (h Installer) Start(ctx context.Context, copied bool) error {
 	r, status, err := h.awaitHealth(ctx, server, cfg, copied)
 	if err != nil {
 		return err
+	}
+	if len(r.waiting) > 0 && failsMissingNames(ctx, cfg, status) {
+		r.text += fmt.Sprintf("warning: missing names and types get SERVFAIL until this host hears from %s. "+
+			"Only in a new cluster: leeward recover --new\n", strings.Join(r.waiting, ", "))
 	}
 	err = cmp.Or(testFromOutside(ctx, cfg, status, &r), h.testNotifications(server, &r))
 	h.Result.Failed, h.Result.Waiting = r.failed, util.NotNil(r.waiting)
@@ -135,6 +143,17 @@ func (h Installer) awaitHealth(
 		r = lastFailure
 	}
 	return r, status, nil
+}
+
+// failsMissingNames reports whether this node answers SERVFAIL for a missing name, as it does while it waits for its
+// first copy of the dynamic records.
+func failsMissingNames(ctx context.Context, cfg *config.Config, status api.Status) bool {
+	if len(status.Zones) == 0 || len(cfg.DNS.Listen) == 0 {
+		return false
+	}
+	query := new(dns.Msg).SetQuestion("leeward-missing."+status.Zones[0].Origin, dns.TypeA)
+	reply, err := dns.ExchangeContext(ctx, query, cfg.DNS.Listen[0].String())
+	return err == nil && reply.Rcode == dns.RcodeServerFailure
 }
 
 // testFromOutside lets the other nodes query this one, because its firewall does not apply to its own queries.

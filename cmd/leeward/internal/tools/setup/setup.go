@@ -5,6 +5,7 @@
 //	witnesses.go the outside name servers by which its hosts judge their lines
 //	texts.go     its configuration and zones
 //	files.go     writes files, and packs them into the secret line
+//	access.go    who may read them
 //	install.go   puts them on this host, for init
 //	join.go      does the same on another host, with the newest settings
 //	service.go   starts the service, and tests the result

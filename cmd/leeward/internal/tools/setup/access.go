@@ -1,0 +1,97 @@
+package setup
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"os/user"
+	"strconv"
+	"syscall"
+)
+
+// serverUser is the user and the group of the service.
+const serverUser = "leeward"
+
+// permit sets the group and mode. Only the owner can read a secret, and the group leeward if root has written it.
+func (f file) permit(path string) error {
+	mode := f.Mode & 0o700
+	if f.Mode&0o004 != 0 {
+		mode = f.Mode & 0o755
+	} else if group, missing := user.LookupGroup(serverUser); missing == nil && os.Geteuid() == 0 {
+		if gid, invalid := strconv.Atoi(group.Gid); invalid == nil && os.Chown(path, -1, gid) == nil {
+			mode |= mode & 0o500 >> 3
+		}
+	}
+	return os.Chmod(path, mode)
+}
+
+// letServerRead gives the server's group access to an existing file, unless the server can read it already.
+func (h Installer) letServerRead(path string) error {
+	isClosed, err := isClosedToServer(path)
+	if err != nil || !isClosed {
+		return err
+	}
+	before, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+
+	if err := (file{Mode: before.Mode()&0o700 | 0o400}).permit(path); err != nil {
+		return err
+	}
+	after, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+
+	if after.Mode() != before.Mode() || ownerOf(after).Gid != ownerOf(before).Gid {
+		h.Result.Changed = true
+		h.Printf("The server could not read %s. It now has the group %s, and mode %04o.\n", path, serverUser,
+			after.Mode().Perm())
+	}
+	return nil
+}
+
+// isClosedToServer reports whether the server's user exists, and cannot read a file. It tries that as the user, because
+// the mode does not show an ACL.
+func isClosedToServer(path string) (bool, error) {
+	server, err := user.Lookup(serverUser)
+	if errors.As(err, new(user.UnknownUserError)) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+
+	rights := syscall.Credential{Uid: parseID(server.Uid), Gid: parseID(server.Gid)}
+	groups, err := server.GroupIds()
+	if err != nil {
+		return false, err
+	}
+	for _, group := range groups {
+		rights.Groups = append(rights.Groups, parseID(group))
+	}
+
+	test := exec.Command("test", "-r", path)
+	test.SysProcAttr = &syscall.SysProcAttr{Credential: &rights}
+	if err = test.Run(); errors.As(err, new(*exec.ExitError)) {
+		return true, nil
+	}
+	return false, err
+}
+
+func parseID(text string) uint32 {
+	id, _ := strconv.ParseUint(text, 10, 32) // on Unix, package user returns only numbers
+	return uint32(id)
+}
+
+func ownerOf(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }
+
+// copyAccess gives a file the owner and mode of another.
+func copyAccess(to, from string) error {
+	info, err := os.Stat(from)
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.Chown(to, int(ownerOf(info).Uid), int(ownerOf(info).Gid)), os.Chmod(to, info.Mode().Perm()))
+}
