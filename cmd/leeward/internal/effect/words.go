@@ -193,20 +193,43 @@ func Known(name, check string) string {
 // Steered is the reverse of KnownIn. It returns other names without the final dot.
 func Steered(view *dnsserver.View, known string) string {
 	known = strings.TrimSuffix(known, ".")
+	if view == nil {
+		return known
+	}
+	return steeredIn(view.Zones, known)
+}
+
+// InZones returns the steered name for the name of a site that is in no zone. It returns other names as they are.
+func InZones(set *zones.Set, name zones.Name) zones.Name {
+	if set.Find([]byte(name), 0) != nil {
+		return name
+	}
+	if steered := steeredIn(set, name.Bare()); steered != name.Bare() {
+		return zones.HostName(steered)
+	}
+	return name
+}
+
+// InZones is like the function InZones, with the view of the report.
+func (r *Report) InZones(name zones.Name) zones.Name {
+	if r.facts.View == nil {
+		return name
+	}
+	return InZones(r.facts.View.Zones, name)
+}
+
+func steeredIn(set *zones.Set, known string) string {
 	labels := strings.Split(known, ".")
 	for i := 1; i < len(labels); i++ {
 		name := strings.Join(slices.Insert(slices.Clone(labels), i, "leeward"), ".")
-		if KnownIn(view, name) != name {
+		if strings.EqualFold(knownIn(set, name), known) {
 			return name
 		}
 	}
 
-	if view == nil {
-		return known
-	}
-	for z := range view.Zones.Each() {
+	for z := range set.Each() {
 		name := known + ".leeward." + strings.TrimPrefix(z.Origin().Lower().Bare(), "leeward.")
-		if z.Steered() > 0 && KnownIn(view, name) == known {
+		if z.Steered() > 0 && knownIn(set, name) == known {
 			return name
 		}
 	}
@@ -218,8 +241,15 @@ func (r *Report) Known(name string) string { return KnownIn(r.facts.View, name) 
 
 // KnownIn is like Known, with the check of the name's policy.
 func KnownIn(view *dnsserver.View, name string) string {
-	if n, err := zones.ParseName(name); err == nil && view != nil && strings.Contains(name, ".leeward.") {
-		if _, sets := Find(view.Zones, n.Lower()); sets != nil && sets[0].Reach().Policy() != nil {
+	if view == nil {
+		return Known(name, "")
+	}
+	return knownIn(view.Zones, name)
+}
+
+func knownIn(set *zones.Set, name string) string {
+	if n, err := zones.ParseName(name); err == nil && strings.Contains(name, ".leeward.") {
+		if _, sets := Find(set, n.Lower()); sets != nil && sets[0].Reach().Policy() != nil {
 			return Known(name, sets[0].Reach().Policy().Check)
 		}
 	}

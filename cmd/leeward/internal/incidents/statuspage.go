@@ -83,7 +83,7 @@ func (p *StatusPage) privateHost(host string) bool { return p.private(zones.Host
 // services returns the services of a configuration that are not private, with their histories and levels.
 func (p *StatusPage) services(cfg *config.Config, history func(uptime.Query) api.History,
 	effects *effect.Report) (list []statuspage.Service) {
-	names := derive.PublicNames(cfg)
+	names := util.Map(derive.PublicNames(cfg), effects.InZones)
 	if len(names) == 0 {
 		return nil
 	}

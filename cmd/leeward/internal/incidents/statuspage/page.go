@@ -61,7 +61,7 @@ func (s state) Label() string {
 type page struct {
 	Title     string           `json:"title"`
 	URL       string           `json:"url"`
-	State     state            `json:"state"` // well, maintenance, disturbed
+	State     state            `json:"state"` // well, maintenance, disturbed, no-data
 	Level     string           `json:"level"` // as in api.Effect
 	Summary   string           `json:"summary"`
 	Updated   time.Time        `json:"updated"` // last change; zero: none yet
@@ -136,6 +136,7 @@ func newPage(o Options, log *incident.Log) *page {
 	p.Services = util.NotNil(util.Map(o.Services, Service.public))
 	p.summarize(allUnreachable(names, states))
 	p.summarizeServices()
+	p.summarizeMissing(o.Services)
 	p.beginWithEffect(o.level(p.Incidents))
 	if o.Named {
 		for _, name := range names {
@@ -431,16 +432,34 @@ func (p *page) summarizeServices() {
 			continue
 		}
 
-		names := util.Map(found, func(s publicService) string { return s.Name })
-		subject := names[0] + " is "
-		if len(names) == 2 {
-			subject = names[0] + " and " + names[1] + " are "
-		} else if len(names) > 2 {
-			subject = util.FirstFew(names, 2, " and ") + " are "
+		subject := listed(util.Map(found, func(s publicService) string { return s.Name }))
+		if len(found) == 1 {
+			subject += " is "
+		} else {
+			subject += " are "
 		}
 		if p.Summary, p.State = subject+s.Label()+".", disturbed; s == maintenance {
 			p.Summary, p.State = subject+"under maintenance.", maintenance
 		}
 		return
 	}
+}
+
+// summarizeMissing replaces a summary without trouble if a service is not steered. The page would not show its outage.
+func (p *page) summarizeMissing(services []Service) {
+	missing := util.Filter(services, func(s Service) bool { return s.History.State == "" })
+	if len(missing) > 0 && p.State == well {
+		p.State = noData
+		p.Summary = "The state of " + listed(util.Map(missing, Service.title)) + " is unknown."
+	}
+}
+
+func (s Service) title() string { return s.Title }
+
+// listed names one or two services, and counts the others.
+func listed(titles []string) string {
+	if len(titles) > 2 {
+		return util.FirstFew(titles, 2, " and ")
+	}
+	return strings.Join(titles, " and ")
 }

@@ -343,6 +343,8 @@ func TestSummaryOfServices(t *testing.T) {
 	}{
 		{"well well", nil, "well: All systems operational."},
 		{"well no-data", nil, "well: No known incidents."},
+		{"well missing", nil, "no-data: The state of B is unknown."},
+		{"down missing", nil, "disturbed: A is down."},
 		{"degraded down", nil, "disturbed: B is down."},
 		{"down down", nil, "disturbed: A and B are down."},
 		{"down down down", nil, "disturbed: A, B and 1 more are down."},
@@ -353,6 +355,7 @@ func TestSummaryOfServices(t *testing.T) {
 	} {
 		o := options()
 		for i, s := range strings.Fields(c.states) {
+			s = strings.TrimPrefix(s, "missing")
 			o.Services = append(o.Services, Service{Title: string(rune('A' + i)), History: api.NameHistory{State: s}})
 		}
 		if p := newPage(o, incident.Fold(c.reports)); string(p.State)+": "+p.Summary != c.want {
@@ -461,6 +464,44 @@ func TestPastOutageIsNoFailover(t *testing.T) {
 		got := getPage(t, options(), reports, "/incidents.json")
 		if strings.Count(got, `"ended"`) != 2 || strings.Count(got, "answers changed") != failovers {
 			t.Errorf("the second server fails after %d s: want %d failovers:\n%s", second, failovers, got)
+		}
+	}
+}
+
+func TestTitleOfPastOutage(t *testing.T) {
+	const (
+		first, second = "address:192.0.2.1", "address:198.51.100.1"
+		one, several  = "One of our servers was down", "More than one of our servers was down"
+	)
+	for _, c := range []struct {
+		targets     []string
+		secondFails int
+		down        int // seconds in the history of the service
+		want        string
+	}{
+		{[]string{first, second}, 300, 300, "All servers of Shop were down"},
+		{[]string{first, second}, 3000, 300, one},
+		{[]string{first, second}, 300, 0, several}, // it had a third server then
+		{[]string{first, second, "address:203.0.113.1"}, 300, 300, several},
+		{nil, 300, 0, several},
+		{nil, 3000, 0, one},
+	} {
+		o := options()
+		if c.targets != nil {
+			shop := Service{Title: "Shop", Start: noon.Truncate(24 * time.Hour)}
+			shop.History.History.Buckets = []api.Bucket{{Down: c.down}}
+			for _, target := range c.targets {
+				shop.History.Targets = append(shop.History.Targets, api.TargetHistory{Target: target})
+			}
+			o.Services = []Service{shop}
+		}
+
+		p := newPage(o, incident.Fold([]incident.Report{
+			verdict(0, first, "down", ""), verdict(600, first, "up", ""),
+			verdict(c.secondFails, second, "down", ""), verdict(3600, second, "up", ""),
+		}))
+		if p.Incidents[0].Title != c.want || p.Incidents[1].Title != one {
+			t.Errorf("%+v: %s, after: %s", c, p.Incidents[0].Title, p.Incidents[1].Title)
 		}
 	}
 }

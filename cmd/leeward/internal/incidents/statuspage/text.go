@@ -1,6 +1,7 @@
 package statuspage
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -29,6 +30,7 @@ func (o *Options) public(i *incident.Incident, shown []*incident.Incident) publi
 		end := toSecond(i.End)
 		p.End = &end
 		p.Updated = util.Later(p.Updated, end)
+		p.Title = cmp.Or(o.titleOfOutage(i, shown), p.Title)
 	}
 	if o.Named {
 		p.Colos = append(p.Colos, i.Colos...)

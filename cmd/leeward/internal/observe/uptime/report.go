@@ -66,10 +66,11 @@ func groupOf(view *dnsserver.View, n zones.Name, sees func(zones.Name) bool) (st
 	return "", nil
 }
 
-// follow returns the name whose health a lower-case name has: for an ALIAS, its target.
+// follow returns the name whose health a lower-case name has: for an ALIAS, its target, and for a site, its
+// steered name.
 func (r *Recorder) follow(n zones.Name) zones.Name {
 	if view := r.View(); view != nil {
-		return followAlias(view.Zones, n, anyZone)
+		return followAlias(view.Zones, effect.InZones(view.Zones, n), anyZone)
 	}
 	return n
 }
@@ -84,8 +85,12 @@ func (r *record) since(n zones.Name) clock {
 }
 
 // SteeredName returns a lower-case name with its targets, or nil if it is not steered in a zone that the caller sees.
+// It also takes the name of a site.
 func (r *Recorder) SteeredName(n zones.Name, sees func(origin zones.Name) bool) *api.Name {
 	view := hosts.Hide(r.View(), sees)
+	if view != nil {
+		n = effect.InZones(view.Zones, n)
+	}
 	steered, g := groupOf(view, n, sees)
 	if g == nil {
 		return nil
@@ -254,7 +259,7 @@ func (r *Recorder) exceeded() (list []string) {
 // Unsteered returns a warning if a name of the status page is not steered, or "".
 func Unsteered(set *zones.Set, n zones.Name) string {
 	why := "is not steered"
-	_, sets := effect.Find(set, followAlias(set, n, anyZone))
+	_, sets := effect.Find(set, followAlias(set, effect.InZones(set, n), anyZone))
 	switch zone, _ := effect.Find(set, n); {
 	case sets != nil:
 		return ""
