@@ -14,6 +14,9 @@ export const s = (tag, attributes, ...children) =>
 /** @type {(id: string) => any} */
 export const $ = id => document.getElementById(id)
 
+// dotted lets a long name break after a dot, and not inside a word.
+export const dotted = name => String(name).split(/(?<=\.)(?=[a-z])/i).map((part, i) => [i > 0 && h('wbr'), part])
+
 const isAbsent = value => value === null || value === undefined || value === false
 
 function fill(element, attributes, children) {

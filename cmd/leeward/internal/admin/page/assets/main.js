@@ -1,6 +1,6 @@
 // Starts the console: keeps the latest data of the node, and draws the page that the address names.
 
-import { h, s, patch, $ } from './dom.js'
+import { dotted, h, s, patch, $ } from './dom.js'
 import { listen, takeToken } from './api.js'
 import { closeDialogs, drawDialogs } from './dialog.js'
 import { troubleTone } from './effect.js'
@@ -65,7 +65,8 @@ function drawPage() {
     h('div', { class: 'page-head' },
       h('div', { class: 'titles' },
         parent && h('a', { class: 'parent', href: href(parent.path) }, parent.name),
-        h('div', { class: 'title' }, h('h1', { class: page.tone }, page.tone ? timed(title) : title), page.badges),
+        h('div', { class: 'title' }, h('h1', { class: page.tone }, page.tone ? timed(title) : dotted(title)),
+          page.badges),
         page.about && h('p', { class: 'about' }, page.about)),
       h('div', { class: 'actions' }, page.actions)),
     page.body))

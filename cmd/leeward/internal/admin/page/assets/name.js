@@ -125,7 +125,7 @@ function targetTable({ targets }, { words, history }) {
     key: t => `${t.target} ${t.check}`,
     columns: [
       { head: 'Target', cell: targetName },
-      { head: 'State', class: 'plain nowrap', cell: state },
+      { head: 'State', class: 'plain', cell: state },
       { head: 'Answers', class: 'number', cell: answers },
       { head: 'Last failure', class: 'wide plain', cell: failure },
       { head: `Last ${words}`, class: 'history plain', cell: t => series(t) && bar(history, series(t)) },

@@ -1,7 +1,7 @@
 // The addresses of pages, such as #/zones/example.com?match=www. They follow the #, so the console also works behind a
 // proxy that serves it below a path.
 
-import { h } from './dom.js'
+import { dotted, h } from './dom.js'
 import { withoutDot } from './format.js'
 import { redraw } from './world.js'
 
@@ -17,7 +17,8 @@ export const href = (section, item = '', query = {}) =>
   `#/${section}${item && `/${encodeURIComponent(withoutDot(item))}`}${queryOf(query)}`
 
 // link returns a link to an item: link('zones', 'example.com.').
-export const link = (section, item, text = withoutDot(item)) => h('a', { href: href(section, item) }, text)
+export const link = (section, item, text = withoutDot(item)) =>
+  h('a', { class: section === 'names' && 'name', href: href(section, item) }, dotted(text))
 
 // route returns the parts of the present address.
 export function route() {

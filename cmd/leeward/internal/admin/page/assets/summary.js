@@ -21,12 +21,13 @@ export function drawBanner(full, title) {
     return summary ? `${summary.look.sign} ` : ''
   }
 
-  const { look, line, causes } = summary
+  const { look, line, causes, trouble } = summary
   const isCalm = look === levels.ok
   $('top').className = `top ${look.tone}${full ? ' full' : ''}`
   patch($('top'),
     h('p', { class: 'line' }, `${look.sign} `, line,
       !full && !isCalm && [' ', h('a', { class: 'more', href: '#/' }, 'Details')]),
+    !full && trouble && h('p', { class: 'trouble' }, 'But: ', timed(trouble)),
     full && causes.map(cause => cause && h('p', { class: 'cause' }, cause)))
   return isCalm ? '' : `${look.sign} `
 }
@@ -68,6 +69,7 @@ function summarize() {
     look: effect.level === 'ok' && isTroubled ? warning : levels[effect.level],
     text: effect.text,
     line: timed(effect.text),
+    trouble: effect.level === 'ok' && (problems[0]?.text ?? incidents[0]?.title),
     causes: incidents.length > 0 ? incidentLines() : [findingLine(problems.length)],
   }
 }
@@ -83,9 +85,15 @@ function incidentLines() {
     rank(b.effect) - rank(a.effect) || kinds.indexOf(a.cause.kind) - kinds.indexOf(b.cause.kind))
   const shown = all.slice(0, 3).filter((i, n) => n === 0 || i.effect?.level === 'down')
   const more = all.length - shown.length
-  return [...shown.map(incidentLine),
+  return [...shown.map(shown.length > 1 ? briefLine : incidentLine),
     more > 0 && h('a', { href: href('incidents', '', { state: 'open' }) }, count(more, 'more incident'))]
 }
+
+// briefLine is for one of several causes. It leaves out the names, which the first line has.
+const briefLine = i => [
+  linked(i.title.slice(i.title.indexOf(`: ${i.cause.name} `) + 1).trim()), '. ',
+  h('a', { class: 'more', href: href('incidents', i.id) }, 'Open the incident'),
+]
 
 // incidentLine does not call a drain an incident, nor repeat the cause or the reason that the first line has.
 function incidentLine(i) {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { primary, replace, request, standby, statuses, until } from './site.mjs'
 import { dialog, fill, go, page, picture, press, see, submit } from './user.mjs'
-import { has, isText, lacks } from './world.mjs'
+import { fits, has, isText, lacks } from './world.mjs'
 
 const reason = 'new disk <img src=x> since 04:00:00'
 const top = page.locator('#top')
@@ -26,6 +26,7 @@ async function reaches(level, tone, health) {
   await lacks(page, '.problems :text("Check the server")') // "What to do" says it
   await isPlain(level)
   await picture(level)
+  if (level === 'down') assert.ok((await top.boundingBox()).height < 844 / 5, 'the banner is too high')
   if (level === 'at-risk') await isBrief()
 }
 
@@ -57,6 +58,25 @@ async function isLocal(element) {
   const local = at.toLocaleTimeString('en-GB', { timeZone: 'Asia/Kolkata', timeStyle: 'short' })
   assert.ok((await element.textContent()).includes(local), `${await element.textContent()} is not ${local}`)
   assert.equal(await element.getAttribute('title'), `${at.toISOString().slice(0, 19).replace('T', ' ')} UTC`)
+}
+
+// fitsLaptop checks the narrowest window that has the menu at its side. Names stay whole, and buttons in their card.
+async function fitsLaptop() {
+  const before = page.viewportSize()
+  await page.setViewportSize({ width: 1160, height: 800 })
+  await go('names/www.example.com')
+  await has(page, '[aria-label=Targets] .bar')
+  await has(page, 'td.buttons', 'Drain')
+  await fits(page)
+
+  await go('names')
+  await has(page, 'th .name wbr')
+  const lines = await page.locator('th .name').first().evaluate(link => {
+    link.textContent = 'www.leeward.example.com'
+    return link.offsetHeight / parseFloat(getComputedStyle(link).lineHeight)
+  })
+  assert.equal(Math.round(lines), 1, 'the name is broken')
+  await page.setViewportSize(before)
 }
 
 export async function maintenance() {
@@ -96,6 +116,7 @@ export async function failures() {
   statuses[primary] = 503
   await reaches('down', 'bad', 'down')
   await incidentSays('down', new RegExp(`Act now(?=.*${primary})(?=.*${standby})`))
+  await fitsLaptop()
 
   statuses[standby] = 200
   await reaches('moved', 'warn', 'moved')

@@ -64,6 +64,7 @@ export async function alerts() {
     assert.ok(!(await page.content()).includes(hook.secret), 'the page has the secret of the URL')
     await picture(`alerts-${status}`)
   }
+  await has(page, '#top.warn .trouble', 'chat')
   hook.status = 200
 
   for (const [method, path] of [['GET', 'v1/notify'], ['POST', 'v1/notify/test']]) {
