@@ -58,6 +58,7 @@ type Options struct {
 	Settings    *settings.Keeper
 	Saver       *state.Saver
 	Setup       *state.Setup
+	Addresses   *state.Addresses
 	Manager     *systemd.Notifier // may be nil
 	Signing     *dnssec.Monitor
 	Daemon      Daemon
@@ -86,11 +87,8 @@ func New(o Options) *Control { return &Control{Options: o} }
 
 // Explain returns why a client gets its answer.
 func (c *Control) Explain(name zones.Name, qtype uint16, asker dnsserver.Asker) (*dnsserver.Explanation, error) {
-	view := c.Server.View()
-	if view != nil && view.Zones.Find([]byte(name), 0) == nil {
-		if steered := effect.Steered(view, name.Bare()); steered != name.Bare() {
-			name = zones.HostName(steered)
-		}
+	if view := c.Server.View(); view != nil {
+		name = effect.InZones(view.Zones, name)
 	}
 	return c.explain(func() (*dnsserver.Explanation, error) { return c.Server.Explain(name, qtype, asker) })
 }

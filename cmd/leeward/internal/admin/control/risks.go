@@ -22,6 +22,7 @@ func (c *Control) FindRisks(f *api.Findings) {
 	if !c.Waiting() {
 		c.memberProblems(f)
 	}
+	c.replacementProblems(f)
 }
 
 // memberProblems reports nodes that are missing, or have another configuration. A node that has left is a problem only
@@ -75,7 +76,8 @@ func (c *Control) memberProblems(f *api.Findings) {
 func reportAbsent(f *api.Findings, node, how string) {
 	f.Warn("node %s is %s, so resolvers may have one name server less", node, how).Risk(risks.KindNode+"/"+node).
 		Do("see whether %s runs: systemctl status leeward. If not, start it. "+
-			"If it is gone for good, run on another node: leeward node remove %[1]s", node)
+			"If it is gone for good, set up a new server, and run on another node: "+
+			"leeward node replace %[1]s NEW-ADDRESS. To do without it and its failover: leeward node remove %[1]s", node)
 }
 
 // nameServers remembers the addresses of the members that are name servers, because the cluster forgets a stopped node

@@ -131,6 +131,7 @@ type Daemon struct {
 	uptime        *uptime.Recorder
 	saver         *state.Saver
 	setup         state.Setup
+	addresses     state.Addresses
 	incidents     *incidents.Recorder
 	notifications *incidents.Notifications
 	risks         *risks.List

@@ -86,6 +86,9 @@ func (d *Daemon) open() error {
 	if err := d.setup.Open(d.state, d.opts.Config.Node.Name, d.opts.Config.Cluster); err != nil {
 		d.log.Warn("cannot keep the stage of the set-up", "error", err)
 	}
+	if err := d.addresses.Open(d.state); err != nil {
+		d.log.Warn("cannot read the former addresses of the nodes", "error", err)
+	}
 	if err := d.openRecords(); err != nil {
 		return err
 	}
@@ -489,6 +492,7 @@ func (d *Daemon) connectAdmin() {
 		Daemon:      d,
 		Orders:      &d.orders,
 		Setup:       &d.setup,
+		Addresses:   &d.addresses,
 		Saver:       d.saver,
 	})
 	d.feed = admin.NewFeed(admin.FeedOptions{

@@ -1,0 +1,110 @@
+package control
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/incidents/delegations"
+	"leeward/cmd/leeward/internal/state"
+	"leeward/internal/util"
+	"leeward/steering"
+	"leeward/zones"
+	"leeward/zones/delegation/survey"
+)
+
+// replacement is a node that had other addresses.
+type replacement struct {
+	config.ListedNode
+	former []netip.Addr
+}
+
+// replacementProblems reports zones that still have the former address of a node. leeward node replace changes only the
+// zone files of the host on which it runs.
+func (c *Control) replacementProblems(f *api.Findings) {
+	cl, view := c.Settings.InForce().Config.Cluster, c.Server.View()
+	if cl == nil || view == nil {
+		return
+	}
+	former, err := c.Addresses.Update(cl)
+	if err != nil {
+		c.Logger.Warn("cannot save the addresses of the nodes", "error", err)
+	}
+
+	for _, r := range replacements(cl, former) {
+		id := "old-address/" + r.Name
+		if !slices.ContainsFunc(c.Cluster.Members(), r.isNewHost) {
+			f.Untested(id) // it must join first
+			continue
+		}
+
+		for z := range view.Zones.Each() {
+			if old := r.leftIn(z); len(old) > 0 {
+				f.Warn("the replacement of %s is not finished: zone %s still has its old address %s",
+					r.Name, z.Origin().Bare(), old[0]).Risk(id).
+					Do("keep the old server until you have run on %s: leeward node replace %s %s",
+						c.homeOf(z, cl), joinAddresses(old), joinAddresses(r.Addresses))
+				break
+			}
+		}
+	}
+}
+
+func replacements(cl *config.Cluster, former []state.NodeAddress) (list []replacement) {
+	for _, n := range cl.Nodes {
+		r := replacement{ListedNode: n}
+		for _, old := range former {
+			if old.Node == n.Name {
+				r.former = append(r.former, old.Address)
+			}
+		}
+		if len(r.former) > 0 {
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+func (r replacement) isNewHost(m cluster.Member) bool {
+	isAtOldAddress := slices.Contains(r.former, m.Addr.Addr())
+	return m.Name == r.Name && m.State == cluster.Alive && !isAtOldAddress
+}
+
+// leftIn returns the former addresses that a zone gives to the node's name server, or checks in place of the new ones.
+// If it checks both, the owner has kept the old host as a web server.
+func (r replacement) leftIn(z *zones.Zone) []netip.Addr {
+	used := util.Map(z.Services(), func(s steering.Service) netip.Addr { return s.Addr })
+	isUsed := func(a netip.Addr) bool { return slices.Contains(used, a) }
+	if slices.ContainsFunc(r.Addresses, isUsed) {
+		used = nil
+	}
+
+	for host, addrs := range survey.ServersOf(z) {
+		if delegations.AddressesFor(host, []config.ListedNode{r.ListedNode}) != nil {
+			used = append(used, addrs...)
+		}
+	}
+	return util.Filter(r.former, isUsed)
+}
+
+// homeOf returns the node on which a zone can be changed. Other nodes show the text, too.
+func (c *Control) homeOf(z *zones.Zone, cl *config.Cluster) string {
+	for _, fetched := range c.Zones.secondary() {
+		if fetched.Origin != z.Origin().String() {
+			continue
+		}
+		at, _ := netip.ParseAddrPort(fetched.Primary) // an invalid address is not listed
+		if home, ok := cl.NodeAt(at.Addr()); ok {
+			return home.Name + " (" + at.Addr().String() + ")"
+		}
+		return "the host with the zone file"
+	}
+	return c.Config.Node.Name
+}
+
+func joinAddresses(addrs []netip.Addr) string {
+	return strings.Join(util.Map(addrs, netip.Addr.String), ",")
+}
