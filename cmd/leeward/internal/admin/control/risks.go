@@ -77,7 +77,8 @@ func reportAbsent(f *api.Findings, node, how string) {
 	f.Warn("node %s is %s, so resolvers may have one name server less", node, how).Risk(risks.KindNode+"/"+node).
 		Do("see whether %s runs: systemctl status leeward. If not, start it. "+
 			"If it is gone for good, set up a new server, and run on another node: "+
-			"leeward node replace %[1]s NEW-ADDRESS. To do without it and its failover: leeward node remove %[1]s", node)
+			"leeward node replace %[1]s NEW-ADDRESS. "+
+			"To do without it and its failover: leeward node remove %[1]s", node)
 }
 
 // nameServers remembers the addresses of the members that are name servers, because the cluster forgets a stopped node

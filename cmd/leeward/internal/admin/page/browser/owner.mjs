@@ -1,7 +1,7 @@
 // What an owner asks the console: where the clients go, and whether alerts work. zones.mjs runs these steps.
 
 import assert from 'node:assert/strict'
-import { dig, hook, primary, standby, statuses, tokens } from './site.mjs'
+import { dig, hook, primary, standby, statuses, tokens, until } from './site.mjs'
 import { answers, dialog, go, page, picture, press, row, see, signIn, submit } from './user.mjs'
 import { admin, fits, has, lacks } from './world.mjs'
 
@@ -48,6 +48,18 @@ export async function stale() {
   }), 'stale')
 }
 
+// bannerWhenUp returns the banner for the present warnings, without the wait for the primary's recovery.
+const bannerWhenUp = () => page.evaluate(async () => {
+  const { world } = await import(new URL('page/world.js', location.href).href)
+  const { drawBanner } = await import(new URL('page/summary.js', location.href).href)
+  const { status } = world
+  const findings = status.findings.filter(f => f.level === 'warning')
+  world.status = { ...status, effect: { level: 'ok', text: 'All names are up' }, incidents: [], findings }
+  drawBanner(false, '')
+  world.status = status
+  return document.querySelector('#top.warn').textContent
+})
+
 // The page shows the last alert and the result of a test, but no secret. Customers get neither.
 export async function alerts() {
   await page.getByRole('link', { name: 'Alerts' }).click()
@@ -64,7 +76,7 @@ export async function alerts() {
     assert.ok(!(await page.content()).includes(hook.secret), 'the page has the secret of the URL')
     await picture(`alerts-${status}`)
   }
-  await has(page, '#top.warn .trouble', 'chat')
+  await until(async () => assert.match(await bannerWhenUp(), /All names are up.*But: .*chat/))
   hook.status = 200
 
   for (const [method, path] of [['GET', 'v1/notify'], ['POST', 'v1/notify/test']]) {
