@@ -22,7 +22,7 @@ type Record struct {
 	Name string // absolute, in lower case
 	Type uint16
 	TTL  uint32
-	Data string // of A, AAAA, NS and CNAME in lower case; the joined strings of TXT; all of HTTPS and SVCB; or ""
+	Data string // of A, AAAA, NS and CNAME in lower case; the joined strings of TXT; "" for SOA
 }
 
 // RecordOf converts a record.
@@ -34,8 +34,11 @@ func RecordOf(rr dns.RR) Record {
 		r.Data = strings.ToLower(dns.Field(rr, 1))
 	case *dns.TXT:
 		r.Data = usualSpelling(strings.Join(rr.Txt, ""))
-	case *dns.HTTPS, *dns.SVCB:
-		r.Data = strings.TrimPrefix(rr.String(), h.String())
+	case *dns.SOA: // each edit changes its serial
+	default:
+		const headerFields = 4
+		fields := strings.SplitN(rr.String(), "\t", headerFields+1)
+		r.Data = fields[len(fields)-1]
 	}
 	return r
 }
