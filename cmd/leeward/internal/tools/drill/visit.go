@@ -6,49 +6,29 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
-	"strings"
 	"syscall"
-	"time"
 
+	"leeward/cmd/leeward/internal/tools/page"
 	"leeward/internal/util"
 )
 
 const (
-	pageTimeout   = 10 * time.Second
-	mostRedirects = 5
-	mostVisited   = 20 // further names; the checks of the nodes must suffice for the rest
-	visitsAtOnce  = 8
+	mostVisited  = 20 // further names; the checks of the nodes must suffice for the rest
+	visitsAtOnce = 8
 )
 
 // visit is a request for a page to the primary and to a standby. It finds what a check can miss: the certificate of a
 // site that is checked over HTTP, or that of a further name.
 type visit struct {
-	page     string
+	url      string
 	standby  string
 	required bool // the standby must serve the page, even if the primary does not
 	quiet    bool // a success is not shown
 
-	atPrimary, atStandby response
-}
-
-// response is the result of a request.
-type response struct {
-	status int
-	err    error
-}
-
-func (r response) isPage() bool { return r.err == nil && r.status < http.StatusBadRequest }
-
-func (r response) String() string {
-	if r.err != nil {
-		return r.err.Error()
-	}
-	return fmt.Sprintf("status %d", r.status)
+	atPrimary, atStandby page.Response
+	verdict              page.Verdict // if the standby has a page
 }
 
 // testPages tests that the standbys serve what the primary serves.
@@ -56,9 +36,10 @@ func (d *drill) testPages(ctx context.Context, s *site) {
 	visits := d.planVisits(s)
 	util.Concurrently(len(visits), visitsAtOnce, func(i int) {
 		v := &visits[i]
-		v.atStandby = d.request(ctx, v.page, v.standby)
-		if !v.atStandby.isPage() {
-			v.atPrimary = d.request(ctx, v.page, s.addresses[0].Address)
+		v.atStandby = d.request(ctx, v.url, v.standby)
+		v.atPrimary = d.request(ctx, v.url, s.addresses[0].Address)
+		if v.atStandby.IsPage() {
+			v.verdict = page.Compare(ctx, v.atPrimary, v.atStandby)
 		}
 	})
 	if ctx.Err() != nil {
@@ -85,23 +66,23 @@ func (d *drill) planVisits(s *site) (visits []visit) {
 		if slices.Contains(s.primary, a.Address) {
 			continue
 		}
-		for _, page := range pages {
-			visits = append(visits, visit{page: page, standby: a.Address, required: page == given})
+		for _, target := range pages {
+			visits = append(visits, visit{url: target, standby: a.Address, required: target == given})
 		}
 	}
 
 	for _, other := range s.others[:min(len(s.others), mostVisited)] {
 		host := cmp.Or(checkedHost(other.check), other.name)
-		for _, page := range util.Unique(pagesOf(other.name, other.check), pagesOf(host, other.check)) {
+		for _, target := range util.Unique(pagesOf(other.name, other.check), pagesOf(host, other.check)) {
 			for _, standby := range util.Filter(other.standby, isAddress) {
-				visits = append(visits, visit{page: page, standby: standby, quiet: true})
+				visits = append(visits, visit{url: target, standby: standby, quiet: true})
 			}
 		}
 	}
 
 	var unique []visit
 	for _, v := range visits {
-		if !slices.ContainsFunc(unique, func(u visit) bool { return u.page == v.page && u.standby == v.standby }) {
+		if !slices.ContainsFunc(unique, func(u visit) bool { return u.url == v.url && u.standby == v.standby }) {
 			unique = append(unique, v)
 		}
 	}
@@ -132,6 +113,8 @@ func withHost(u url.URL, host string) string {
 // judge returns the step for a visit, or the zero value if there is nothing to say. The first row that fits applies:
 //
 //	the standby              the primary               step
+//	has its default page     has a page for the name   failed
+//	has its default page     has another, or none      warning
 //	serves the page          any                       ok
 //	has no route from here   any                       warning
 //	fails a required page    any                       failed
@@ -140,69 +123,37 @@ func withHost(u url.URL, host string) string {
 //	has an error status      has the same              none
 //	fails                    any other                 failed
 func (v *visit) judge() Step {
-	err := v.atStandby.err
+	err := v.atStandby.Err
 	noRoute := errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL)
 	_, badCertificate := errors.AsType[*tls.CertificateVerificationError](err)
-	isAlike := v.atPrimary.err != nil || v.atPrimary.status == v.atStandby.status
+	isAlike := v.atPrimary.Err != nil || v.atPrimary.Status == v.atStandby.Status
 
 	switch {
-	case v.atStandby.isPage() && v.quiet:
+	case v.verdict == page.StandbyLacksSite:
+		return Step{Failed, fmt.Sprintf("the standby %s lacks the site %s: %s", v.standby, v.url, page.Reason), page.Remedy}
+	case v.verdict == page.StandbyInDoubt:
+		text := fmt.Sprintf("the standby %s may lack the site %s: %s", v.standby, v.url, page.Reason)
+		return Step{Warning, text, page.Remedy}
+	case v.atStandby.IsPage() && v.quiet:
 		return Step{}
-	case v.atStandby.isPage():
-		return Step{OK, fmt.Sprintf("the standby %s serves %s", v.standby, v.page), ""}
+	case v.atStandby.IsPage():
+		return Step{OK, fmt.Sprintf("the standby %s serves %s", v.standby, v.url), ""}
 	case noRoute:
-		text := fmt.Sprintf("%s is not tested at %s: this host has no route", v.page, v.standby)
+		text := fmt.Sprintf("%s is not tested at %s: this host has no route", v.url, v.standby)
 		return Step{Warning, text, otherHost}
 	case v.required:
 	case isAlike && badCertificate:
-		return Step{Warning, fmt.Sprintf("neither the primary nor %s serves %s: %v", v.standby, v.page, err), ""}
+		return Step{Warning, fmt.Sprintf("neither the primary nor %s serves %s: %v", v.standby, v.url, err), ""}
 	case isAlike:
 		return Step{}
 	}
 
-	text := fmt.Sprintf("the standby %s does not serve %s: %s", v.standby, v.page, v.atStandby)
+	text := fmt.Sprintf("the standby %s does not serve %s: %s", v.standby, v.url, v.atStandby)
 	return Step{Failed, text, "repair the web server there; for certificates, see docs/guides/acme.md"}
 }
 
-// request requests a page from an address. It follows redirects within the site, also to www.
-func (d *drill) request(ctx context.Context, page, address string) response {
+// request requests a URL from an address.
+func (d *drill) request(ctx context.Context, target, address string) page.Response {
 	addr := parseAddress(address)
-	client := &http.Client{
-		Transport:     transportTo(cmp.Or(d.Survey.Local[addr], addr)),
-		CheckRedirect: stayOnSite,
-		Timeout:       pageTimeout,
-	}
-
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
-	if err != nil {
-		return response{err: err}
-	}
-	request.Header.Set("User-Agent", "leeward-drill")
-
-	reply, err := client.Do(request)
-	if wrapped, ok := errors.AsType[*url.Error](err); ok {
-		return response{err: wrapped.Err}
-	}
-	defer reply.Body.Close()
-	return response{status: reply.StatusCode}
-}
-
-// transportTo returns a transport that connects to one address, whatever the URL says.
-func transportTo(addr netip.Addr) *http.Transport {
-	dial := func(ctx context.Context, network, hostPort string) (net.Conn, error) {
-		_, port, _ := net.SplitHostPort(hostPort) // the transport has joined them
-		return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(addr.String(), port))
-	}
-	return &http.Transport{DialContext: dial, DisableKeepAlives: true}
-}
-
-func stayOnSite(next *http.Request, via []*http.Request) error {
-	host, first := strings.ToLower(next.URL.Hostname()), via[0].URL.Hostname()
-	if host != first && host != "www."+first {
-		return http.ErrUseLastResponse
-	}
-	if len(via) > mostRedirects {
-		return errors.New("too many redirects")
-	}
-	return nil
+	return page.Get(ctx, target, cmp.Or(d.Survey.Local[addr], addr))
 }

@@ -12,16 +12,10 @@ import (
 
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/cmd/leeward/internal/tools/page"
 	"leeward/cmd/leeward/internal/tools/setup"
-	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/zones"
-)
-
-// The TTLs of new records, as leeward init writes them.
-const (
-	siteTTL  = 10
-	otherTTL = 3600
 )
 
 // site is a web site that should fail over.
@@ -115,6 +109,9 @@ func (n *node) addSite(ctx context.Context, z *change.Zone, s site, p siteState,
 			"Set up the site there, " +
 			"and repeat the command. For its certificate, see docs/guides/certificates.md")
 	}
+	if err := n.comparePages(ctx, s, p); err != nil {
+		return err
+	}
 
 	e, err := z.Edit(changes, "The site "+s.name+".")
 	if err == nil {
@@ -124,6 +121,35 @@ func (n *node) addSite(ctx context.Context, z *change.Zone, s site, p siteState,
 		n.Printf("Leeward now answers for %s.\n", s.name)
 	}
 	return err
+}
+
+// comparePages refuses a site that a standby lacks. Its check passes there if the server has a page for any name.
+func (n *node) comparePages(ctx context.Context, s site, p siteState) error {
+	servers := p.policy.servers()
+	if len(servers) < 2 {
+		return nil
+	}
+
+	primary := servers[0][0]
+	atPrimary := page.Get(ctx, s.url, n.reachable(primary))
+	var inDoubt []netip.Addr
+	for _, standby := range slices.Concat(servers[1:]...) {
+		switch page.Compare(ctx, atPrimary, page.Get(ctx, s.url, n.reachable(standby))) {
+		case page.StandbyLacksSite:
+			return change.Refuse("nothing was changed: the standby %s lacks the site %s: %s.\nTo do: %s",
+				standby, s.url, page.Reason, page.Remedy)
+		case page.StandbyInDoubt:
+			inDoubt = append(inDoubt, standby)
+		case page.PrimaryInDoubt:
+			inDoubt = util.AppendNew(inDoubt, primary)
+		case page.NoDoubt:
+		}
+	}
+
+	for _, a := range inDoubt {
+		n.Printf("warning: %s may lack the site %s: %s.\nTo do: %s\n", a, s.url, page.Reason, page.Remedy)
+	}
+	return nil
 }
 
 // siteState is what a name has in its zone.
@@ -245,99 +271,4 @@ func (n *node) placeOf(s site, model *change.Zone) (z *change.Zone, name string,
 		return nil, "", change.Refuse("%s is too long for a name in zone %s", util.Cut(s.name), model.Name())
 	}
 	return model, name, nil
-}
-
-// siteChanges returns the changes that a name needs, and what it then has.
-//
-//	the name has                              changes
-//	a policy                                  the URL of the check, if the user has given another
-//	a CNAME or ALIAS to a steered name        none
-//	only addresses of the servers, or none    the missing addresses, and a policy
-//	other addresses, or names below it        an error
-func (n *node) siteChanges(z *change.Zone, name string, s site, model siteState) ([]edit.Change, siteState, error) {
-	records := recordsAt(z.Records, name)
-	present := siteState{zone: z, addresses: addressesOf(records)}
-	if old := util.Filter(recordsAt(z.Records, policyLabel+name), isPolicy); len(old) > 0 {
-		present.policy = policy(old[0].Data).with("check", s.url)
-		next := old[0]
-		next.Data = string(present.policy)
-		if !s.hasScheme || next == old[0] {
-			return nil, present, nil
-		}
-		if len(present.addresses) == 0 {
-			return nil, present, change.Refuse("%s has a policy without addresses: edit its check by hand", s.name)
-		}
-		return []edit.Change{{From: old[0], To: next}}, present, nil
-	}
-
-	for _, r := range records {
-		if n.leadsToPolicy(r) {
-			return nil, present, nil
-		}
-		isForeign := isAddress(r) && !slices.Contains(model.addresses, addressOf(r))
-		if isForeign || r.Type == dns.TypeCNAME || r.Type == zones.TypeALIAS {
-			return nil, present, change.Refuse("nothing was changed: the name leads elsewhere, by the record %s. "+
-				"Give it the address of one of your servers instead, and repeat the command", formLine(r))
-		}
-	}
-	if name == z.Origin || hasAddressesBelow(z, name) {
-		return nil, present, change.Refuse("nothing was changed: a policy for %s would also steer the names below it. "+
-			"Add www.%[1]s, and give %[1]s an ALIAS record to that name", s.name)
-	}
-
-	next := siteState{z, model.addresses, n.newPolicy(s, model)}
-	var changes []edit.Change
-	for _, a := range next.addresses {
-		if !slices.Contains(present.addresses, a) {
-			changes = append(changes, edit.Change{To: addressRecord(name, ttlOf(records, a), a)})
-		}
-	}
-	if next.policy != "" {
-		steer := edit.Record{Name: policyLabel + name, Type: dns.TypeTXT, TTL: otherTTL, Data: string(next.policy)}
-		changes = append(changes, edit.Change{To: steer})
-	}
-	return changes, next, nil
-}
-
-// hasAddressesBelow reports whether a name has others below it that have addresses, and no policy of their own.
-func hasAddressesBelow(z *change.Zone, name string) bool {
-	return slices.ContainsFunc(z.Records, func(r edit.Record) bool {
-		return isAddress(r) && strings.HasSuffix(r.Name, "."+name) && len(recordsAt(z.Records, policyLabel+r.Name)) == 0
-	})
-}
-
-// leadsToPolicy reports whether a record is a CNAME or ALIAS to a name with a policy.
-func (n *node) leadsToPolicy(r edit.Record) bool {
-	if r.Type != dns.TypeCNAME && r.Type != zones.TypeALIAS {
-		return false
-	}
-	z := n.zoneOf(r.Data)
-	return z != nil && len(recordsAt(z.Records, policyLabel+r.Data)) > 0
-}
-
-// ttlOf returns the TTL for a further address of a name: all records of an RRset have the same.
-func ttlOf(records []edit.Record, a netip.Addr) uint32 {
-	for _, r := range records {
-		if r.Type == addressRecord("", 0, a).Type {
-			return r.TTL
-		}
-	}
-	return siteTTL
-}
-
-// newPolicy returns the policy that leeward init would write, with the model's servers and its way of returning.
-func (n *node) newPolicy(s site, model siteState) policy {
-	if model.policy == "" {
-		return ""
-	}
-
-	check := s.url
-	if len(n.lacking(release.PageSettings)) == 0 {
-		check += setup.CheckSettings
-	}
-	p := policy(setup.Policy(check, model.policy.get("order")))
-	if strings.EqualFold(model.policy.get("return"), "manual") {
-		p = p.with("return", "manual")
-	}
-	return p
 }

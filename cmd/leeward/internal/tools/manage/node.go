@@ -4,6 +4,8 @@
 //	node.go     the node on this host, with its zones
 //	policy.go   finds and changes the settings in a policy
 //	add.go      adds a site
+//	site.go     the records that a site needs
+//	wildcard.go the records that keep the answers of a wildcard
 //	servers.go  adds, replaces and removes a server
 //	job.go      the part that these three have in common
 //	drains.go   keeps visitors away from a new server, if they are kept away from the old one

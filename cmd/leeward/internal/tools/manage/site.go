@@ -1,0 +1,179 @@
+package manage
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/release"
+	"leeward/internal/util"
+)
+
+// The TTLs of new records, as leeward init writes them.
+const (
+	siteTTL  = 10
+	otherTTL = 3600
+)
+
+// siteChanges returns the changes that a name needs, and what it then has.
+//
+//	the name has                              changes
+//	a policy                                  the URL of the check, if the user has given another
+//	a CNAME or ALIAS to a steered name        none
+//	anything else                             see newSite
+func (n *node) siteChanges(z *change.Zone, name string, s site, model siteState) ([]edit.Change, siteState, error) {
+	records := recordsAt(z.Records, name)
+	present := siteState{zone: z, addresses: addressesOf(records)}
+	if old := policiesOf(z, name); len(old) > 0 {
+		present.policy = policy(old[0].Data).with("check", s.url)
+		next := old[0]
+		next.Data = string(present.policy)
+		if !s.hasScheme || next == old[0] {
+			return nil, present, nil
+		}
+		if len(present.addresses) == 0 {
+			return nil, present, change.Refuse("%s has a policy without addresses: edit its check by hand", s.name)
+		}
+		return []edit.Change{{From: old[0], To: next}}, present, nil
+	}
+
+	if slices.ContainsFunc(slices.Concat(records, wildcardFor(z, name).records), n.leadsToPolicy) {
+		return nil, present, nil
+	}
+
+	next := siteState{z, model.addresses, n.newPolicy(s, model)}
+	added, err := n.newSite(name, s, next)
+	return util.Map(added, func(r edit.Record) edit.Change { return edit.Change{To: r} }), next, err
+}
+
+// newSite returns the records that give a name a new state. No answer changes, except for the addresses of the name.
+// The records of a wildcard that answers for the name count as its own.
+//
+//	the name has                              records
+//	an NS record that names it                an error
+//	other addresses, or names below it        an error
+//	only addresses of the servers, or none    the missing addresses, a policy, and copies of the wildcard
+func (n *node) newSite(name string, s site, next siteState) (added []edit.Record, err error) {
+	if n.isNameServer(name) || n.isNameServer(s.name+".") {
+		return nil, change.Refuse("nothing was changed: %s is a name server, so it must keep the address "+
+			"of its own node. Give the site another name", s.name)
+	}
+
+	z := next.zone
+	records, w := recordsAt(z.Records, name), wildcardFor(z, name)
+	kept, err := n.keptRecords(z, w, name)
+	if err != nil {
+		return nil, err
+	}
+	if foreign := util.Filter(slices.Concat(records, w.records), next.isForeign); len(foreign) > 0 {
+		return nil, leadsElsewhere(foreign[0], addressRecord(name, siteTTL, next.addresses[0]), kept)
+	}
+
+	steersOthers := next.policy != "" && hasAddressesBelow(z, name)
+	if name == z.Origin || steersOthers {
+		return nil, change.Refuse("nothing was changed: a policy for %s would also steer the names below it. "+
+			"Add www.%[1]s, and give %[1]s an ALIAS record to that name", s.name)
+	}
+
+	for _, a := range next.addresses {
+		if !slices.Contains(addressesOf(records), a) {
+			added = append(added, addressRecord(name, ttlOf(records, a), a))
+		}
+	}
+	if next.policy != "" {
+		added = append(added, next.policy.recordFor(name))
+	}
+	return append(added, kept...), nil
+}
+
+// isForeign reports whether a record leads to something other than the servers of a site.
+func (s siteState) isForeign(r edit.Record) bool {
+	if isAddress(r) {
+		return !slices.Contains(s.addresses, addressOf(r))
+	}
+	return isAlias(r)
+}
+
+// leadsElsewhere returns the error for a foreign record. If that is a wildcard, the name's own address needs the
+// records that keep the other answers.
+func leadsElsewhere(foreign, own edit.Record, kept []edit.Record) error {
+	const start = "nothing was changed: the name leads elsewhere, by the record %s. "
+	if len(kept) == 0 {
+		return change.Refuse(start+"Give it the address of one of your servers instead, and repeat the command",
+			formLine(foreign))
+	}
+
+	lines := []string{own.String()}
+	for _, r := range kept {
+		r.TTL = cmp.Or(r.TTL, siteTTL) // that of an ALIAS is not known
+		lines = append(lines, r.String())
+	}
+	return change.Refuse(start+"To move it to your servers, add these records, and repeat the command. "+
+		"All but the first keep the other answers of the wildcard:\n  %s",
+		formLine(foreign), strings.Join(lines, "\n  "))
+}
+
+// isNameServer reports whether an NS record in any zone names a host.
+func (n *node) isNameServer(host string) bool {
+	namesHost := func(r edit.Record) bool { return r.Type == dns.TypeNS && r.Data == host }
+	return slices.ContainsFunc(n.zones, func(z *change.Zone) bool { return slices.ContainsFunc(z.Records, namesHost) })
+}
+
+// policiesOf returns the policy record of a name, or none.
+func policiesOf(z *change.Zone, name string) []edit.Record {
+	return util.Filter(recordsAt(z.Records, policyLabel+name), isPolicy)
+}
+
+// recordFor returns the record that gives a name the policy.
+func (p policy) recordFor(name string) edit.Record {
+	return edit.Record{Name: policyLabel + name, Type: dns.TypeTXT, TTL: otherTTL, Data: string(p)}
+}
+
+// hasAddressesBelow reports whether a name has others below it that have addresses, and no policy of their own.
+func hasAddressesBelow(z *change.Zone, name string) bool {
+	return slices.ContainsFunc(z.Records, func(r edit.Record) bool {
+		return isAddress(r) && strings.HasSuffix(r.Name, "."+name) && len(recordsAt(z.Records, policyLabel+r.Name)) == 0
+	})
+}
+
+// leadsToPolicy reports whether a record is a CNAME or ALIAS to a name with a policy.
+func (n *node) leadsToPolicy(r edit.Record) bool {
+	if !isAlias(r) {
+		return false
+	}
+	z := n.zoneOf(r.Data)
+	return z != nil && len(recordsAt(z.Records, policyLabel+r.Data)) > 0
+}
+
+// ttlOf returns the TTL for a further address of a name: all records of an RRset have the same.
+func ttlOf(records []edit.Record, a netip.Addr) uint32 {
+	for _, r := range records {
+		if r.Type == addressRecord("", 0, a).Type {
+			return r.TTL
+		}
+	}
+	return siteTTL
+}
+
+// newPolicy returns the policy that leeward init would write, with the model's servers and its way of returning.
+func (n *node) newPolicy(s site, model siteState) policy {
+	if model.policy == "" {
+		return ""
+	}
+
+	check := s.url
+	if len(n.lacking(release.PageSettings)) == 0 {
+		check += setup.CheckSettings
+	}
+	p := policy(setup.Policy(check, model.policy.get("order")))
+	if strings.EqualFold(model.policy.get("return"), "manual") {
+		p = p.with("return", "manual")
+	}
+	return p
+}
