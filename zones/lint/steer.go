@@ -427,6 +427,9 @@ func (c *check) idleWeights(s *zones.RRset, policy *steering.Policy) {
 	c.addFinding(of, s, 0, "weight= has no effect on %s", util.FirstFew(policy.IdleWeights(), 3, ", "))
 }
 
+// exemption matches policy=none, which also works without colos. steering.ParsePolicy then returns no policy.
+var exemption = regexp.MustCompile(`(?i);\s*policy\s*=\s*none\b`)
+
 // idlePolicy warns about a policy that has no effect. The first matching row applies:
 //
 //	case                                                               warning
@@ -451,13 +454,14 @@ func (c *check) idlePolicy(s *zones.RRset, policy *steering.Policy, addresses []
 		!c.inZone(target(alias, 0)) && !slices.ContainsFunc(addresses, func(a *zones.RRset) bool {
 			return a.Len() > 1
 		}))
+	needsColos := !policy.ByAddress() && !exemption.MatchString(joinedText(s, 0))
 
 	switch {
 	case meantForAlias && policy.ByAddress() && (!c.beside.Updated || alias.Type == dns.TypeCNAME):
 		c.addFinding(rule{"steer-hosts", Warning, "only a policy with hosts= steers or checks a CNAME or ALIAS",
 			"add hosts= with the targets that it may have"}, s, 0,
 			"the policy has no effect on the %s, because it lacks hosts=%s", typeName(alias.Type), target(alias, 0))
-	case c.beside.WithoutColos && !policy.ByAddress():
+	case needsColos && c.beside.WithoutColos:
 		c.addFinding(idle, s, 0,
 			"the policy has no effect, because the configuration has no colos, and it has no check= URL")
 	case c.beside.Updated, c.awaitsSources(policy):

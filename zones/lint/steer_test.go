@@ -150,6 +150,7 @@ func TestPoliciesWithoutEffect(t *testing.T) {
 		{text: "sub NS ns.sub\nns.sub A 192.0.2.10\n A 192.0.2.74\n_steer.sub" + all, want: empty},
 		{text: "_steer.apps" + all, beside: Beside{Updated: true}},
 		{text: www + "_steer.www" + all, beside: Beside{WithoutColos: true}, want: "has no colos"},
+		{text: www + `_steer.www TXT "v=steer1; policy=none"`, beside: Beside{WithoutColos: true}},
 		{text: "www A 192.0.2.10\n A 192.0.2.11\n_steer.www" + all, want: "several uplinks to choose from"},
 		{text: "www A 203.0.113.1\n A 203.0.113.2\n_steer.www" + all, want: "several uplinks to choose from"},
 		{text: "www A 192.0.2.10\n" + `_steer.www TXT "v=steer1; empty=closed"`},
