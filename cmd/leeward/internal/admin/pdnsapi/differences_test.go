@@ -39,10 +39,11 @@ func differences() map[string][]request {
 			change(remove(www, "ANY")), put(`"account": 1`)},
 		"other notation": {change(replace(x, "MX", "10   mail.example.net.")), change(replace(x, "TXT", `"a"  "b"`)),
 			change(replace(x, "MX", "10 a_b.example.net."))},
-		"owner of a wildcard": {change(replace("a-*."+z, "TXT", `"heritage=external-dns"`))},
-		"missing fields":      {change(with(replace(www, "A"), "ttl", nil)), request{"PUT", "/cache/flush", ""}},
-		"empty REPLACE":       {change(replace(www, "CNAME")), change(disable(replace(www, "CNAME", "example.net."), 0))},
-		"missing kind":        {create(x, `"kind": null`)},
+		"owner of a wildcard": {change(replace("a-*."+z, "TXT", `"heritage=external-dns"`)),
+			change(replace("_steer.*."+z, "TXT", `"v=steer1; policy=none"`))},
+		"missing fields": {change(with(replace(www, "A"), "ttl", nil)), request{"PUT", "/cache/flush", ""}},
+		"empty REPLACE":  {change(replace(www, "CNAME")), change(disable(replace(www, "CNAME", "example.net."), 0))},
+		"missing kind":   {create(x, `"kind": null`)},
 	}
 }
 

@@ -101,6 +101,7 @@ func (s *RRset) parseAll(key zones.Record) (records []zones.Record, err error) {
 	name := s.Name
 	if key.Type == dns.TypeTXT {
 		name = ownerOfWildcard.ReplaceAllString(name, "$1.")
+		name = strings.TrimPrefix(name, "_steer.") // the policy of a wildcard is at _steer.*
 	}
 	if err := checkCharacters(name); err != nil || len(s.Records) == 0 {
 		return nil, err
