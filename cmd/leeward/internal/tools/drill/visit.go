@@ -130,7 +130,8 @@ func (v *visit) judge() Step {
 
 	switch {
 	case v.verdict == page.StandbyLacksSite:
-		return Step{Failed, fmt.Sprintf("the standby %s lacks the site %s: %s", v.standby, v.url, page.Reason), page.Remedy}
+		text := fmt.Sprintf("the standby %s lacks the site %s: %s", v.standby, v.url, page.Reason)
+		return Step{Failed, text, page.Remedy}
 	case v.verdict == page.StandbyInDoubt:
 		text := fmt.Sprintf("the standby %s may lack the site %s: %s", v.standby, v.url, page.Reason)
 		return Step{Warning, text, page.Remedy}
