@@ -274,7 +274,7 @@ func (h Host) apply(p Plan) error {
 
 	// A reload of all zones would drop those whose files are missing. One that names zones ends their wait.
 	request := api.ReloadRequest{ConfigToo: p.changesSettings()}
-	editsWait := p.Config.Canary.Node != "" || p.Config.Zones.Delay > 0
+	editsWait := EditsWait(p.Config)
 	if !editsWait && !slices.ContainsFunc(inFiles, ZoneEdit.isNew) {
 		request.Zones = edited
 	}
@@ -292,9 +292,24 @@ func (h Host) apply(p Plan) error {
 	return err
 }
 
+// EditsWait reports whether a node delays the edits of its files.
+func EditsWait(cfg *config.Config) bool { return cfg.Canary.Node != "" || cfg.Zones.Delay > 0 }
+
+// acrossUpgrade sends a request that may be repeated. A process that has just been replaced shares the socket with the
+// new one, and drops the connections that it accepts last.
+func acrossUpgrade[T any](request func() (T, error)) (T, error) {
+	result, err := request()
+	for _, dropped := range []error{io.EOF, syscall.ECONNRESET, syscall.EPIPE} {
+		if errors.Is(err, dropped) {
+			return request()
+		}
+	}
+	return result, err
+}
+
 // reload returns an error if the server refuses the configuration, or one of some zones.
 func reload(cfg *config.Config, request api.ReloadRequest, origins []string) error {
-	result, err := Server(cfg).Reload(request)
+	result, err := acrossUpgrade(func() (api.ReloadResult, error) { return Server(cfg).Reload(request) })
 	for _, z := range result.Zones {
 		if slices.Contains(origins, z.Origin) {
 			result.Error = cmp.Or(result.Error, z.Error)
@@ -342,7 +357,7 @@ func (h Host) CatchUp() error {
 		func() error { return newProcess(cfg) },
 	}
 	for _, step := range steps {
-		status, err := Server(cfg).BriefStatus()
+		status, err := acrossUpgrade(Server(cfg).BriefStatus)
 		if IsStopped(err) {
 			return nil
 		}

@@ -210,7 +210,9 @@ func (d *drill) astray(public, end string, addrs []netip.Addr) error {
 
 	do := "check the spelling; leeward status lists the steered names"
 	if target := d.steeredFor(public); target != "" {
-		do = "at the DNS hoster, set this record (at Cloudflare: DNS only): " + bare(public) + " CNAME " + target
+		do = "first add the records that leeward status asks for, and wait until this prints an address: dig +short " +
+			target + "\nOnly then, at the DNS hoster, set this record (at Cloudflare: DNS only): " +
+			bare(public) + " CNAME " + target
 	}
 	return &failure{bare(public) + " does not lead to Leeward: its DNS hoster has " + has, do}
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/miekg/dns"
 	"golang.org/x/net/publicsuffix"
 
 	"leeward/cmd/leeward/internal/tools/change"
@@ -84,13 +83,15 @@ func Add(ctx context.Context, h change.Host, text string) error {
 	} else if err := n.addSite(ctx, z, s, p, changes); err != nil {
 		return err
 	}
-	if name != s.name+"." {
+	changesCheck := len(changes) > 0 && changes[0].From != edit.Record{}
+	if name != s.name+"." && !changesCheck {
 		n.Printf(hosterRecord, s.name, name, z.Name())
 	}
 	return nil
 }
 
-const hosterRecord = `At the DNS hoster of %[1]s, add this record, or change the name's record into it.
+const hosterRecord = `Go on only when this passes, or the site will be down: leeward check --delegation %[3]s
+At the DNS hoster of %[1]s, add this record, or change the name's record into it.
 Do not delete that first. At Cloudflare, choose DNS only.
   %[1]s   CNAME   %[2]s
 Then test it: leeward check --delegation %[3]s --site %[1]s
@@ -117,10 +118,16 @@ func (n *node) addSite(ctx context.Context, z *change.Zone, s site, p siteState,
 	if err == nil {
 		err = n.Commit(change.Plan{Config: n.cfg, Zones: []change.ZoneEdit{e}})
 	}
-	if err == nil {
+	if err != nil {
+		return err
+	}
+
+	if z.Source == "file" && change.EditsWait(n.cfg) {
+		n.Printf("Leeward answers for %s only after that wait. Change no record for it before.\n", s.name)
+	} else {
 		n.Printf("Leeward now answers for %s.\n", s.name)
 	}
-	return err
+	return nil
 }
 
 // comparePages refuses a site that a standby lacks. Its check passes there if the server has a page for any name.
@@ -171,68 +178,6 @@ func (s siteState) checkName(url string) string {
 		url += " timeout=" + timeout
 	}
 	return url
-}
-
-// model returns the site whose servers a new one gets. It fails over among addresses, of which one is that of a node.
-// Sites in the new one's domain come first, then the order= that most sites have, then www.
-func (n *node) model(s site) (siteState, error) {
-	var best siteState
-	var bestRank []int
-	uses := map[string]int{}
-	for _, z := range n.zones {
-		for _, r := range util.Filter(z.Records, isPolicy) {
-			p := policy(r.Data)
-			addresses := slices.Concat(p.servers()...)
-			if !slices.ContainsFunc(addresses, n.isNodeAddress) {
-				continue
-			}
-
-			order := z.Origin + p.get("order")
-			uses[order]++
-			isWWW := strings.HasPrefix(r.Name, policyLabel+"www.")
-			rank := []int{oneIf(dns.IsSubDomain(domainOf(z), s.name+".")), oneIf(z.IsHere()), uses[order], oneIf(isWWW)}
-			if slices.Compare(rank, bestRank) > 0 {
-				best, bestRank = siteState{z, addresses, p}, rank
-			}
-		}
-	}
-	if best.zone != nil {
-		return best, nil
-	}
-
-	if only := n.listed()[0]; len(n.listed()) == 1 {
-		for _, z := range n.zones {
-			if len(n.nameServersOf(z, only.Name)) > 0 && (best.zone == nil || isHub(z)) {
-				best = siteState{zone: z, addresses: only.Addresses}
-			}
-		}
-	}
-	if best.zone == nil {
-		return best, change.Refuse("no site fails over between these nodes, so the servers of the new one are " +
-			"unknown. " +
-			"Write its records by hand: docs/guides/addresses.md")
-	}
-	return best, nil
-}
-
-func oneIf(holds bool) int {
-	if holds {
-		return 1
-	}
-	return 0
-}
-
-// isHub reports whether leeward init has made a zone for sites whose domain stays at its DNS hoster.
-func isHub(z *change.Zone) bool {
-	return strings.HasPrefix(z.Origin, "leeward.") || strings.HasPrefix(z.Origin, "failover.")
-}
-
-// domainOf returns the domain whose sites a zone has.
-func domainOf(z *change.Zone) string {
-	if _, above, _ := strings.Cut(z.Origin, "."); isHub(z) {
-		return above
-	}
-	return z.Origin
 }
 
 // placeOf returns the zone and the name that a site gets.

@@ -6,6 +6,7 @@
 //	add.go      adds a site
 //	site.go     the records that a site needs
 //	wildcard.go the records that keep the answers of a wildcard
+//	model.go    finds the servers and the zone for it
 //	servers.go  adds, replaces and removes a server
 //	job.go      the part that these three have in common
 //	drains.go   keeps visitors away from a new server, if they are kept away from the old one
@@ -27,11 +28,13 @@ import (
 	"leeward/cluster/probe"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/zones"
 )
 
 // node is the running node on this host.
@@ -41,6 +44,7 @@ type node struct {
 	status    api.Status
 	zones     []*change.Zone
 	addresses map[string][]netip.Addr // of each name in the zones
+	private   map[zones.Name][]netip.Prefix
 }
 
 // load reads the configuration of a host, which must list the nodes.
@@ -78,7 +82,7 @@ func open(h change.Host) (n *node, err error) {
 		return nil, err
 	}
 
-	n.addresses = map[string][]netip.Addr{}
+	n.private, n.addresses = derive.Private(n.cfg), map[string][]netip.Addr{}
 	for _, z := range n.zones {
 		if z.Source == "file" && z.Waiting != nil { // a plan is made from the records in service
 			return nil, change.Refuse("nothing was changed: an edit of zone %s is not in service yet. "+

@@ -1,0 +1,111 @@
+package manage
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/util"
+	"leeward/zones"
+)
+
+// model returns the site whose servers a new one gets. Its zone takes the new site, unless that has a zone of its own.
+func (n *node) model(s site) (siteState, error) {
+	candidates := util.Filter(n.zones, func(z *change.Zone) bool { return isInDomain(s, z) || n.mayTakeOthers(z) })
+	if best := n.bestSite(s, candidates); best.zone != nil {
+		return best, nil
+	}
+	if first := n.firstNodes(candidates); first.zone != nil {
+		return first, nil
+	}
+	return siteState{}, change.Refuse("no public site fails over between these nodes, so the servers of the new one " +
+		"are unknown. Write its records by hand: docs/guides/addresses.md")
+}
+
+func isInDomain(s site, z *change.Zone) bool { return dns.IsSubDomain(domainOf(z), s.name+".") }
+
+// mayTakeOthers reports whether sites of other domains may depend on a zone. It must be public, and the operator's own.
+// A zone in the API may be a customer's, so it counts only with the name servers that leeward init writes.
+func (n *node) mayTakeOthers(z *change.Zone) bool {
+	if _, isPrivate := n.private[zones.HostName(z.Name())]; isPrivate {
+		return false
+	}
+	if z.Source == "file" || z.Source == "follow" {
+		return true
+	}
+
+	return z.Source == "api" && slices.ContainsFunc(n.otherThan(), func(name string) bool {
+		inDomain := func(host string) bool { return dns.IsSubDomain(domainOf(z), host) }
+		return slices.ContainsFunc(targetsOf(n.nameServersOf(z, name)), inDomain)
+	})
+}
+
+// bestSite returns a site that fails over among addresses, of which one is that of a node. Sites in the new one's domain
+// come first, then those that this host can edit, then the order= that most sites have, then www.
+func (n *node) bestSite(s site, candidates []*change.Zone) (best siteState) {
+	var bestRank []int
+	uses := map[string]int{}
+	for _, z := range candidates {
+		for _, r := range util.Filter(z.Records, isPolicy) {
+			p := policy(r.Data)
+			addresses := slices.Concat(p.servers()...)
+			if !slices.ContainsFunc(addresses, n.isNodeAddress) {
+				continue
+			}
+
+			order := z.Origin + p.get("order")
+			uses[order]++
+			isWWW := strings.HasPrefix(r.Name, policyLabel+"www.")
+			rank := []int{oneIf(isInDomain(s, z)), oneIf(z.IsHere()), uses[order], oneIf(isWWW)}
+			if slices.Compare(rank, bestRank) > 0 {
+				best, bestRank = siteState{z, addresses, p}, rank
+			}
+		}
+	}
+	return best
+}
+
+// firstNodes returns the model for a cluster that began with one server. As in leeward init, the first node is the
+// primary, and the second is the standby.
+func (n *node) firstNodes(candidates []*change.Zone) (model siteState) {
+	servers := n.listed()[:min(len(n.listed()), 2)]
+	for _, z := range candidates {
+		isBetter := model.zone == nil || isHub(z)
+		if isBetter && len(n.nameServersOf(z, servers[0].Name)) > 0 {
+			model.zone = z
+		}
+	}
+
+	var order []string
+	for _, s := range servers {
+		model.addresses = append(model.addresses, s.Addresses...)
+		order = append(order, strings.Join(util.Map(s.Addresses, setup.Bracketed), "+"))
+	}
+	if len(servers) > 1 {
+		model.policy = policy("v=steer1").with("order", strings.Join(order, ","))
+	}
+	return model
+}
+
+func oneIf(holds bool) int {
+	if holds {
+		return 1
+	}
+	return 0
+}
+
+// isHub reports whether leeward init has made a zone for sites whose domain stays at its DNS hoster.
+func isHub(z *change.Zone) bool {
+	return strings.HasPrefix(z.Origin, "leeward.") || strings.HasPrefix(z.Origin, "failover.")
+}
+
+// domainOf returns the domain whose sites a zone has.
+func domainOf(z *change.Zone) string {
+	if _, above, _ := strings.Cut(z.Origin, "."); isHub(z) {
+		return above
+	}
+	return z.Origin
+}
