@@ -64,7 +64,7 @@ func createAll(dir string, files []file) (err error) {
 	var made []string
 	for _, f := range slices.Backward(files) {
 		path := filepath.Join(dir, f.Name)
-		if made, err = makeDirectory(made, filepath.Dir(path)); err == nil {
+		if made, err = change.MakeDirectory(made, filepath.Dir(path)); err == nil {
 			err = util.ReplaceFile(path, util.UniqueName, f.fill)
 		}
 		if err != nil {
@@ -76,23 +76,6 @@ func createAll(dir string, files []file) (err error) {
 		made = append(made, path)
 	}
 	return nil
-}
-
-// makeDirectory creates a directory and its parents, and appends the new ones to made. Whatever the umask is, the
-// server's user can read them.
-func makeDirectory(made []string, dir string) ([]string, error) {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
-		return made, err
-	}
-
-	made, err := makeDirectory(made, filepath.Dir(dir))
-	if err == nil {
-		err = os.Mkdir(dir, 0o755)
-	}
-	if err != nil {
-		return made, err
-	}
-	return append(made, dir), os.Chmod(dir, 0o755)
 }
 
 func (f file) fill(to *os.File) error {

@@ -154,6 +154,10 @@ func (h Installer) missingZones(cfg *config.Config, s Plan) (list []change.ZoneE
 	if exists {
 		return nil, h.compareSite(s, records)
 	}
+	if name := addedName(cfg, s.name); name != "" && s.keepsHoster() {
+		return nil, change.Refuse("nothing was changed: Leeward has this site already, as %s. "+
+			"To change its check, run: leeward add %s", name, s.checkURL())
+	}
 
 	for _, f := range s.zoneFiles() {
 		name := filepath.Base(f.Name)
@@ -165,6 +169,19 @@ func (h Installer) missingZones(cfg *config.Config, s Plan) (list []change.ZoneE
 		list = append(list, change.NewZone(zones.HostName(strings.TrimSuffix(name, ".zone")), path, f.Text))
 	}
 	return list, nil
+}
+
+// addedName returns the steered name that leeward add has given to a site of another domain, or "".
+func addedName(cfg *config.Config, site string) string {
+	status, _ := change.Server(cfg).Status() // a stopped server has no services
+	for _, service := range status.Services {
+		for _, name := range service.Names {
+			if strings.HasPrefix(name, site+".leeward.") {
+				return name
+			}
+		}
+	}
+	return ""
 }
 
 // recordsOf returns the records of a zone: from the server or, if that is stopped, from the file.
@@ -196,6 +213,12 @@ func (h Installer) compareSite(s Plan, records []edit.Record) error {
 	if !slices.ContainsFunc(records, func(r edit.Record) bool { return r.Name == name }) {
 		return change.Refuse("nothing was changed: this host is set up already. To add the site, run: leeward add %s\n"+
 			"If the earlier name was mistyped, then delete its records from the zone file", s.checkURL())
+	}
+
+	hasPolicy := slices.ContainsFunc(records, func(r edit.Record) bool { return r.Name == "_steer."+name })
+	if !hasPolicy && len(s.hosts) > 1 {
+		return change.Refuse("nothing was changed: this host is set up, and the site has no standby. "+
+			"To give it one, run: leeward add %s", s.checkURL())
 	}
 
 	for _, r := range records {
@@ -366,7 +389,7 @@ func (h Installer) write(cfg *config.Config, files []file) error {
 		return err
 	}
 
-	made, err := makeDirectory(nil, cmp.Or(cfg.Zones.Directory, h.directory()))
+	made, err := change.MakeDirectory(nil, cmp.Or(cfg.Zones.Directory, h.directory()))
 	if len(made) > 0 {
 		h.Result.Changed = true
 	}

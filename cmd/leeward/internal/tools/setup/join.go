@@ -135,6 +135,9 @@ func newestFiles(line []file, isOld bool, peers []share.Answer) ([]file, error) 
 // withSettings returns the files of a line with newer settings. It omits those that these no longer name.
 func withSettings(line []file, s share.Settings) ([]file, error) {
 	files := []file{{configName, s.Text, line[0].Mode}}
+	if s.IsHidden {
+		files[0].Mode = secret
+	}
 	for _, name := range slices.Sorted(maps.Keys(s.Secrets)) {
 		if !filepath.IsLocal(name) || name == configName {
 			return nil, fmt.Errorf("nothing was changed: another node has sent %q as a secret file", name)
@@ -349,7 +352,8 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 	return nil, errors.Join(silent...)
 }
 
-func role(node int) string { return []string{"primary", "standby"}[min(node, 1)] }
+// role returns what the entry at an index of cluster.nodes is called. A third node need not have a web server.
+func role(node int) string { return []string{"primary", "standby", "further node"}[min(node, 2)] }
 
 func fileOf(z *zones.Zone, dir string) file {
 	lines := util.Map(slices.Collect(z.All()), zones.Record.String)

@@ -21,6 +21,7 @@ import (
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/internal/release"
 	"leeward/internal/util"
+	"leeward/internal/virtual"
 	"leeward/steering"
 )
 
@@ -266,6 +267,11 @@ func (h Installer) testPort(ctx context.Context, r *report, role string, n confi
 	}
 
 	for _, a := range n.Addresses {
+		if !isSelf && !virtual.HasRoute(ctx, netip.AddrPortFrom(a, 53)) {
+			r.text += fmt.Sprintf("Not tested: port 53 of the %s (%s), because this host has no route there.\n", role, a)
+			continue
+		}
+
 		problem := share.TestPort(ctx, a, zoneNames(status))
 		if problem != "" && isSelf && !h.Has(a) {
 			problem = "does not answer: this host does not have that address"
