@@ -99,7 +99,8 @@ server, and gets no visitors.` + addresses + howFilesChange,
 		Short: "Put a new server in the place of another",
 		Long: `Try the checks of all sites on the address NEW, and write it in place of OLD.
 This changes the configuration, the sites and the name servers. Then print the next steps in a safe order. OLD is an
-address, or the name of a node. It may be dead already. Run the command on a node that stays.` + addresses + howFilesChange,
+address, or the name of a node. It may be dead already. Run the command on a node that stays.` +
+			addresses + howFilesChange,
 		Example: "  leeward node replace 198.51.100.20 203.0.113.30",
 		Args:    argCount(2, 2),
 	}

@@ -10,16 +10,17 @@ import (
 
 // DrainRequest is the body of POST /v1/overrides.
 type DrainRequest struct {
-	Target string `json:"target"`          // address:IP, host:NAME, source:NAME, colo:NAME, uplink:COLO/UPSTREAM or upstream:NAME
-	By     string `json:"by"`              // only used in requests through the admin socket; default: the system user
-	Reason string `json:"reason"`          // required
-	For    string `json:"for,omitempty"`   // a duration; "": until undrained
-	Force  bool   `json:"force"`           // drain even if no colo is left in service, or a name loses its last healthy address
-	Ahead  bool   `json:"ahead,omitempty"` // the target is an address that no name has yet
+	Target string `json:"target"`        // address:IP, host:NAME, source:NAME, colo:NAME, uplink:COLO/UPSTREAM or upstream:NAME
+	By     string `json:"by"`            // only used in requests through the admin socket; default: the system user
+	Reason string `json:"reason"`        // required
+	For    string `json:"for,omitempty"` // a duration; "": until undrained
+	Force  bool   `json:"force"`         // drain even if no colo is left in service, or a name loses its last healthy address
 
 	Share *int       `json:"share,omitempty"` // percent of the clients to move, 1 to 100; default: all
 	At    *time.Time `json:"at,omitempty"`    // planned start; the duration in "for" counts from it; default: now
 	Over  string     `json:"over,omitempty"`  // how long clients take to leave, and later to return; "": at once
+
+	Ahead bool `json:"ahead,omitempty"` // the target is an address that no name has yet
 }
 
 // DrillReason is the reason of the drains that leeward drill orders. It is all that marks them, because older nodes

@@ -229,7 +229,8 @@ func (d difference) report(f *api.Findings) {
 		others := util.Map(d.groups[1:], func(g group) string { return "; another on " + g.nodes })
 		f.Warn("%s differs between nodes: one value on %s%s", d.key, d.groups[0].nodes, strings.Join(others, "")).
 			Risk(riskOf(d.key)).
-			Do("run leeward sync on the nodes with the old value. Or set the same on all nodes, also in the files that it " +
-				"names, then on each: leeward reload --config-too")
+			Do("run leeward sync on the nodes with the old value. " +
+				"Or set the same on all nodes, also in the files that it names, " +
+				"then on each: leeward reload --config-too")
 	}
 }

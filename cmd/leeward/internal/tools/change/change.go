@@ -204,7 +204,8 @@ func checkMajority(cfg *config.Config) error {
 // errUnsure means that the server may have stored a change that it has not confirmed.
 var errUnsure = errors.New("the change may have taken effect in this zone: repeat the command")
 
-// write changes the zones in the API before the files, because that fails most easily. It returns how to undo each step.
+// write changes the zones in the API before the files, because that fails most easily.
+// It returns how to undo each step.
 func (h Host) write(p Plan, files []File) (undo []func() error, err error) {
 	server := Server(p.Config)
 	for _, r := range p.Drains {

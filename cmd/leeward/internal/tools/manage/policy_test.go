@@ -23,12 +23,12 @@ func TestPolicyMoved(t *testing.T) {
 		netip.MustParseAddr("2001:db8::2"): {},
 	}
 	for from, want := range map[policy]policy{
-		"v=steer1; order=192.0.2.1,192.0.2.10":                     "v=steer1; order=192.0.2.9,192.0.2.10",
-		"v=steer1; order=192.0.2.2+[2001:DB8::2], 192.0.2.3":       "v=steer1; order=192.0.2.3",
-		"v=steer1; order=192.0.2.3+[2001:db8::2],192.0.2.1":        "v=steer1; order=192.0.2.3,192.0.2.9",
-		"v=steer1; order=192.0.2.2; policy=failover":               "v=steer1; policy=failover",
-		"v=steer1; expect=192.0.2.1; check=http://192.0.2.1/":      "v=steer1; expect=192.0.2.1; check=http://192.0.2.1/",
-		"v=steer1; only=192.0.2.1/32:192.0.2.1; order=192.0.2.100": "v=steer1; only=192.0.2.1/32:192.0.2.9; order=192.0.2.100",
+		"v; order=192.0.2.1,192.0.2.10":                     "v; order=192.0.2.9,192.0.2.10",
+		"v; order=192.0.2.2+[2001:DB8::2], 192.0.2.3":       "v; order=192.0.2.3",
+		"v; order=192.0.2.3+[2001:db8::2],192.0.2.1":        "v; order=192.0.2.3,192.0.2.9",
+		"v; order=192.0.2.2; policy=failover":               "v; policy=failover",
+		"v; expect=192.0.2.1; check=http://192.0.2.1/":      "v; expect=192.0.2.1; check=http://192.0.2.1/",
+		"v; only=192.0.2.1/32:192.0.2.1; order=192.0.2.100": "v; only=192.0.2.1/32:192.0.2.9; order=192.0.2.100",
 	} {
 		if got := from.moved(to); got != want {
 			t.Errorf("%q: got %q, want %q", from, got, want)

@@ -268,7 +268,7 @@ func (h Installer) testPort(ctx context.Context, r *report, role string, n confi
 
 	for _, a := range n.Addresses {
 		if !isSelf && !virtual.HasRoute(ctx, netip.AddrPortFrom(a, 53)) {
-			r.text += fmt.Sprintf("Not tested: port 53 of the %s (%s), because this host has no route there.\n", role, a)
+			r.text += fmt.Sprintf("Not tested: port 53 of the %s (%s), to which this host has no route.\n", role, a)
 			continue
 		}
 
