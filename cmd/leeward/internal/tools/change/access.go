@@ -26,8 +26,17 @@ func accessOf(path string) (access, error) {
 
 func (a access) isPublic() bool { return a.mode&0o004 != 0 }
 
-func (a access) giveTo(f *os.File) error {
-	return errors.Join(f.Chown(a.user, a.group), f.Chmod(a.mode), setACL(f, a.acl))
+func (a access) giveTo(path string) error {
+	return errors.Join(os.Chown(path, a.user, a.group), os.Chmod(path, a.mode), setACL(path, a.acl))
+}
+
+// CopyAccess gives a file the owner, mode and access control list of another.
+func CopyAccess(to, from string) error {
+	a, err := accessOf(from)
+	if err != nil {
+		return err
+	}
+	return a.giveTo(to)
 }
 
 // MakeDirectory creates a directory and its parents, and appends the new ones to made. Whatever the umask is, the

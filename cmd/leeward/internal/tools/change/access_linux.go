@@ -1,10 +1,6 @@
 package change
 
-import (
-	"os"
-
-	"golang.org/x/sys/unix"
-)
+import "golang.org/x/sys/unix"
 
 const aclAttribute = "system.posix_acl_access"
 
@@ -17,9 +13,9 @@ func aclOf(path string) []byte {
 	return append([]byte(nil), acl[:size]...)
 }
 
-func setACL(f *os.File, acl []byte) error {
+func setACL(path string, acl []byte) error {
 	if acl == nil {
 		return nil
 	}
-	return unix.Setxattr(f.Name(), aclAttribute, acl, 0)
+	return unix.Setxattr(path, aclAttribute, acl, 0)
 }

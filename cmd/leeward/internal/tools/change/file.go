@@ -112,7 +112,7 @@ func replace(path, text string, access access) error {
 
 	err := util.ReplaceFile(path, util.UniqueName, func(to *os.File) error {
 		_, err := to.WriteString(text)
-		return errors.Join(err, access.giveTo(to))
+		return errors.Join(err, access.giveTo(to.Name()))
 	})
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", path, util.WithoutPath(err))

@@ -86,12 +86,3 @@ func parseID(text string) uint32 {
 }
 
 func ownerOf(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }
-
-// copyAccess gives a file the owner and mode of another.
-func copyAccess(to, from string) error {
-	info, err := os.Stat(from)
-	if err != nil {
-		return err
-	}
-	return errors.Join(os.Chown(to, int(ownerOf(info).Uid), int(ownerOf(info).Gid)), os.Chmod(to, info.Mode().Perm()))
-}

@@ -432,7 +432,7 @@ func (h Installer) create(files []file) (err error) {
 		err = createAll(h.directory(), files)
 	}
 	if err == nil && isRewrite {
-		err = copyAccess(h.path(configName), h.path(configName)+".old")
+		err = change.CopyAccess(h.path(configName), h.path(configName)+".old")
 	}
 	for _, f := range files {
 		err = cmp.Or(err, util.Sync(filepath.Dir(h.path(f.Name))))
