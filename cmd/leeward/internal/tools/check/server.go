@@ -34,7 +34,7 @@ import (
 //	root            elsewhere, without process.user   nil: it may be a draft
 //	root            any other                         as described
 func AsServer(cfg *config.Config, file string) error {
-	if os.Geteuid() != 0 || file != config.InstalledFile && !cfg.Process.Named {
+	if os.Geteuid() != 0 || mayBeDraft(cfg, file) {
 		return nil
 	}
 	server, err := rights.Find(cfg.Process.User, false)
@@ -113,11 +113,17 @@ func MayPing(*config.Config) error {
 	return nil
 }
 
+// mayBeDraft reports whether a configuration is not the installed one, and names no user.
+func mayBeDraft(cfg *config.Config, file string) bool {
+	return file != config.InstalledFile && !cfg.Process.Named
+}
+
 // ServerMayPing returns why the server could not send ICMP, or nil. It runs as process.user if root starts it, or if
 // the configuration is the installed one or names the user. Otherwise it runs like this process.
 func ServerMayPing(cfg *config.Config, file string) error {
 	server, _ := rights.Find(cfg.Process.User, false) // the server reports an error when it starts
-	if server == nil || os.Geteuid() != 0 && file != config.InstalledFile && !cfg.Process.Named {
+	runsLikeThisProcess := os.Geteuid() != 0 && mayBeDraft(cfg, file)
+	if server == nil || runsLikeThisProcess {
 		return MayPing(cfg)
 	}
 	if server.Root() || server.Current() && probe.MayPing() || rights.RawGranted() || server.MayPing(serviceGroups()) {
