@@ -96,7 +96,7 @@ server, and gets no visitors.` + addresses + howFilesChange,
 	}
 	replace := &cobra.Command{
 		Use:   "replace OLD NEW",
-		Short: "Put a new server in the place of another",
+		Short: "Replace a server with a new one",
 		Long: `Try the checks of all sites on the address NEW, and write it in place of OLD.
 This changes the configuration, the sites and the name servers. Then print the next steps in a safe order. OLD is an
 address, or the name of a node. It may be dead already. Run the command on a node that stays.` +

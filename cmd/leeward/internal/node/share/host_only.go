@@ -80,7 +80,7 @@ func hasContent(line string) bool {
 
 var breakAfterBrace = regexp.MustCompile(`\{\n *`)
 
-// Comparable returns a configuration without what may differ between hosts: their own lines, a line break that makes
+// Comparable returns a configuration without the parts that vary by host: their own lines, a line break that makes
 // room for these in a mapping with braces, and the one at the end.
 func Comparable(text string) string {
 	return strings.TrimRight(breakAfterBrace.ReplaceAllString(WithoutHostOnly(text), "{"), "\n")

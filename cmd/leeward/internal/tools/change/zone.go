@@ -129,7 +129,7 @@ func (z *Zone) editFile(e *ZoneEdit, changes []edit.Change, comment string) (dyn
 		inFile = append(inFile, c)
 	}
 
-	// An edit would also put into service what was held or rolled back.
+	// An edit would also release a version that was held or rolled back.
 	waiting, err := z.server.ZoneDiff(z.Origin)
 	if err == nil && !waiting.Same() {
 		err = fmt.Errorf("%s has edits that are not in service. See them with: leeward zone diff %s", path, z.Name())

@@ -301,7 +301,7 @@ func checkedHost(check string) string {
 	return strings.ToLower(bare(u.Hostname())) + "."
 }
 
-// checkedURL returns the URL of a check, or nil if it is not that of a web site.
+// checkedURL returns the URL of a check, or nil if the check requests no web page.
 func checkedURL(check string) *url.URL {
 	text, _, _ := strings.Cut(check, " ") // settings follow
 	return webURL(text)

@@ -19,8 +19,8 @@ const (
 	visitsAtOnce = 8
 )
 
-// visit is a request for a page to the primary and to a standby. It finds what a check can miss: the certificate of a
-// site that is checked over HTTP, or that of a further name.
+// visit is a request for a page to the primary and to a standby. It finds what a check can miss: a bad certificate, if
+// the site is checked over HTTP or has more names.
 type visit struct {
 	url      string
 	standby  string
@@ -89,7 +89,7 @@ func (d *drill) planVisits(s *site) (visits []visit) {
 	return unique
 }
 
-// pagesOf returns the URLs at which visitors may enter a site. It returns none if its check is not that of a web site.
+// pagesOf returns the URLs at which visitors may enter a site. It returns none if its check requests no web page.
 func pagesOf(host, check string) []string {
 	u := checkedURL(check)
 	if u == nil {

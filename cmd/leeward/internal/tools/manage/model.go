@@ -43,7 +43,7 @@ func (n *node) mayTakeOthers(z *change.Zone) bool {
 	})
 }
 
-// bestSite returns a site that fails over among addresses, of which one is that of a node. Sites in the new one's
+// bestSite returns a site that fails over among addresses, and has a node among them. Sites in the new one's
 // domain come first, then those that this host can edit, then the order= that most sites have, then www.
 func (n *node) bestSite(s site, candidates []*change.Zone) (best siteState) {
 	var bestRank []int

@@ -166,7 +166,7 @@ func (m move) isNamedAfterIt(host string) bool {
 	return asOld || asNext
 }
 
-// changes returns the changes of a zone. Other names with the old address, such as that of a mail server, stay.
+// changes returns the changes of a zone. Other names with the old address, such as a mail server's, stay.
 //
 //	a name with the old address                        gets
 //	is the server's name as a name server              all new addresses
