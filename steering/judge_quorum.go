@@ -1,7 +1,6 @@
 package steering
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,8 +10,25 @@ import (
 	"leeward/internal/util"
 )
 
-// This file counts the votes on one target. judgeTarget picks one of three ways to count: countNodes for an address
-// outside all colos, countQuorum for a target in a colo, and countInside if only the target's own colo votes.
+// The third stage counts the votes on each target. There are three ways to count: countNodes for an address outside all
+// colos, countQuorum for a target in a colo, and countInside if only the target's own colo votes.
+
+// quorums is the result of the third stage.
+type quorums struct {
+	uplinks  []quorum   // by UplinkIndex
+	families [][]quorum // by UplinkIndex: one for each family; nil unless both are probed
+	services []quorum   // like ballot.services; zero for a service that keeps its verdict
+}
+
+// quorum is what the votes say about a service, an uplink, or the targets of an uplink in one family.
+type quorum struct {
+	uplink  UplinkIndex
+	targets []targetVotes
+	before  *Verdict // may be nil
+
+	found     []targetVerdict // for the targets with usable votes
+	newVoters time.Time       // see lastNewVoters
+}
 
 // targetVerdict is the result of the votes on one target.
 type targetVerdict struct {
@@ -42,130 +58,152 @@ func (t *targetVerdict) isSlow() bool {
 	return t.state == AtRisk && !t.failsInPart() && IsURL(t.target.Check)
 }
 
-// judgeTarget judges one target by the votes that usableVotes returns. If there are none, ok is false.
+// counter counts votes.
+type counter struct {
+	*input
+	lines *lines
+}
+
+func countVotes(in *input, l *lines, b *ballot) quorums {
+	c, n := counter{in, l}, in.network
+	q := quorums{
+		uplinks:  make([]quorum, len(n.uplinks)),
+		families: make([][]quorum, len(n.uplinks)),
+		services: make([]quorum, len(b.services)),
+	}
+
+	for i := range n.uplinks {
+		u := UplinkIndex(i)
+		targets, before := b.on(n, u), in.Before.verdictOn(n, u)
+		q.uplinks[u] = c.count(u, targets, before)
+
+		// A client of one family cannot use the addresses of the other.
+		v4 := util.Filter(targets, func(t targetVotes) bool { return t.target.family() == ipv4 })
+		v6 := util.Filter(targets, func(t targetVotes) bool { return t.target.family() == ipv6 })
+		if len(v4) > 0 && len(v6) > 0 {
+			q.families[u] = []quorum{c.count(u, v4, before.forFamily(ipv4)), c.count(u, v6, before.forFamily(ipv6))}
+		}
+	}
+
+	for i := range b.services {
+		if s := &b.services[i]; !s.isKept {
+			q.services[i] = c.count(s.service.Uplink, s.votes[:], s.before)
+		}
+	}
+	return q
+}
+
+func (c counter) count(u UplinkIndex, targets []targetVotes, before *Verdict) quorum {
+	q := quorum{uplink: u, targets: targets, before: before}
+	for i := range targets {
+		t := &targets[i]
+		if t.isByNode {
+			canVote := func(observer string) bool {
+				return c.heard(observer, c.Stale/2) && !c.lines.of(observer, t.target).blind
+			}
+			q.newVoters = before.lastNewVoters(t.all, c.Now, canVote)
+		}
+
+		if len(t.used) > 0 && c.usesVotes(u) {
+			q.found = append(q.found, c.judgeTarget(t, before.historyOf(t.target.ID, q.newVoters, c.Now)))
+		}
+	}
+	return q
+}
+
+// usesVotes reports whether this node may use votes on the uplink. A node that is blind and alone uses only votes on
+// uplinks of its own colo. For addresses outside colos, the type trust has the rules.
+func (c counter) usesVotes(u UplinkIndex) bool {
+	return u == NoUplink || c.lines.alone != blindAndAlone || c.network.ColoName(u) == c.Self.Colo
+}
+
+// judgeTarget judges one target by the votes that count. was is its history, which decides close votes.
 //
 //	a quorum of the votes says     verdict
 //	down                           down
 //	down or lossy                  at risk
 //	neither                        up
-//
-// was is the history of the target, which decides close votes.
-func (v *Verdicts) judgeTarget(t Target, votes []Counted, was targetHistory) (found targetVerdict, ok bool) {
-	used, leftOut, outside := v.usableVotes(t, votes)
-	if len(used) == 0 {
-		return targetVerdict{}, false
+func (c counter) judgeTarget(t *targetVotes, was targetHistory) targetVerdict {
+	down, lossy := c.countFor(VoteDown, t, was), c.countFor(VoteLossy, t, was)
+	found := targetVerdict{
+		target:    *t.target,
+		state:     Up,
+		turning:   slices.ContainsFunc(t.used, func(v Counted) bool { return v.Vote.Turning }),
+		counted:   t.used,
+		groups:    down.groups,
+		byHistory: down.byHistory,
 	}
-
-	count := func(threshold VoteState) voteCount { return countInside(used, threshold) }
-	if v.isCountedByNode(t, used) {
-		count = func(threshold VoteState) voteCount { return v.countNodes(t, used, votes, threshold, was) }
-	} else if outside {
-		count = func(threshold VoteState) voteCount {
-			return countQuorum(v.network, t, used, threshold, was.state == VoteDown && threshold == VoteDown)
-		}
-	}
-
-	found = targetVerdict{target: t, state: Up, counted: used}
-	found.turning = slices.ContainsFunc(used, func(v Counted) bool { return v.Vote.Turning })
-	down, lossy := count(VoteDown), count(VoteLossy)
-	found.groups, found.byHistory = down.groups, down.byHistory
 
 	switch {
 	case down.reached:
 		found.state, found.reason = Down, down.summary
 		stillFails := func(c Counted) bool { return c.Vote.State == VoteDown && !c.Vote.Turning }
-		if !slices.ContainsFunc(used, stillFails) && !strings.HasPrefix(found.reason, worksAgain) {
+		if !slices.ContainsFunc(t.used, stillFails) && !strings.HasPrefix(found.reason, worksAgain) {
 			found.reason += "; " + worksAgain
 		}
 	case lossy.reached:
-		found.state, found.reason, found.turning = AtRisk, lossy.summary, found.turning || lossy.witnessed
+		found.state, found.reason = AtRisk, lossy.summary
+		found.turning = found.turning || lossy.witnessed
 	case down.anyBad:
 		found.reason = down.summary
 	default:
 		found.reason = lossy.summary
 	}
-
-	if found.failsInPart() && t.ID&serviceBit != 0 {
+	if found.failsInPart() && t.target.ID&serviceBit != 0 {
 		found.reason = "works only in part: " + strings.TrimPrefix(found.reason, "slow: ")
 	}
 
 	// Add to the reason what limits the verdict: too few voters, or votes that were left out.
-	bad := util.Filter(used, Counted.isBad)
-	foundSilence := func(c Counted) bool { return c.Vote.unanswered() || !was.answers && c.Vote.Cause == 0 }
-	silent := found.state > Up && slices.ContainsFunc(bad, foundSilence)
-	if silent && outside && (len(bad) == 1 && !lossy.witnessed || down.alone) {
+	findsSilence := func(c Counted) bool {
+		hasRecovered := c.Vote.Cause == 0 && !was.answers
+		return c.isBad() && (c.Vote.unanswered() || hasRecovered)
+	}
+	isSilent := found.state > Up && slices.ContainsFunc(t.used, findsSilence)
+	hasOneAccuser := down.alone || (util.Count(t.used, Counted.isBad) == 1 && !lossy.witnessed)
+	if isSilent && t.outside && hasOneAccuser {
 		found.byOneNode = true
 		found.reason += "; " + OneNode
-	} else if silent && len(down.groups) == 1 {
+	} else if isSilent && len(down.groups) == 1 {
 		found.reason += "; " + oneGroup
 	}
+	found.reason += c.describeLeftOut(t)
+	return found
+}
 
-	if at := slices.IndexFunc(votes, func(c Counted) bool { return c.Doubt != "" }); at >= 0 && leftOut > 0 {
-		found.reason += "; " + votes[at].Doubt
-	} else if slices.ContainsFunc(votes, func(c Counted) bool { return c.doubted && !c.Blind }) && leftOut > 0 {
-		found.reason += fmt.Sprintf("; %s left out, with losses elsewhere, too", util.Plural(leftOut, "node"))
-	} else if leftOut > 0 {
-		found.reason += fmt.Sprintf("; %s left out", util.Plural(leftOut, "blind observer"))
+func (c counter) countFor(threshold VoteState, t *targetVotes, was targetHistory) voteCount {
+	switch {
+	case c.isCountedByNode(t.target, t.used):
+		count := nodeCount{counter: c, targetVotes: t, threshold: threshold, was: was}
+		return count.countNodes()
+	case t.outside:
+		isConfirmed := was.state == VoteDown && threshold == VoteDown
+		return countQuorum(c.network, *t.target, t.used, threshold, isConfirmed)
+	default:
+		return countInside(t.used, threshold)
+	}
+}
+
+// describeLeftOut returns the end of a reason, with the votes that were set aside.
+func (c counter) describeLeftOut(t *targetVotes) (text string) {
+	if t.leftOut > 0 {
+		text = fmt.Sprintf("; %s left out", util.Plural(t.leftOut, "blind observer"))
+		if at := slices.IndexFunc(t.all, func(c Counted) bool { return c.Doubt != "" }); at >= 0 {
+			text = "; " + t.all[at].Doubt
+		} else if slices.ContainsFunc(t.all, func(c Counted) bool { return c.doubted && !c.Blind }) {
+			text = fmt.Sprintf("; %s left out, with losses elsewhere, too", util.Plural(t.leftOut, "node"))
+		}
 	}
 
-	for _, name := range v.badBorders[familyOf(t.Addr)] {
-		found.reason += "; colos of " + name + " left out: it loses packets at its border"
+	for _, name := range c.lines.badBorders[t.target.family()] {
+		text += "; colos of " + name + " left out: it loses packets at its border"
 	}
-	return found, true
+	return text
 }
 
 // OneNode appears in a verdict's reason if only one node reports that the target is silent.
 const OneNode = "one node cannot tell whether the server or the way to it fails"
 
 const oneGroup = "one provider group cannot tell whether the colo or its own upstream fails"
-
-// usableVotes returns the votes that count for a target: the fresh votes from outside its colo or, if there are none,
-// the fresh votes from inside.
-//
-//	fresh vote                                                                   counts
-//	bad, by a blind observer, while an observer that is not blind votes          no
-//	bad, by a blind observer, on an address outside colos                        no
-//	shown to be the fault of its observer (see mark)                             no
-//	doubted, while another fresh vote is not                                     no
-//	bad, by a cut-off observer outside the colo, while this node is connected    no
-//	from another colo that uses an upstream with a bad border (see badBorders)   no
-//	any other                                                                    yes
-func (v *Verdicts) usableVotes(t Target, votes []Counted) (used []Counted, leftOut int, outside bool) {
-	seen := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && !c.Blind })
-	trusted := slices.ContainsFunc(votes, func(c Counted) bool { return c.Fresh && !c.doubted })
-	own := v.network.ColoName(t.Uplink)
-
-	var from [2][]Counted // inside, outside
-	var blind [2]int
-	for _, c := range votes {
-		side := 1
-		if c.Colo == own && own != "" {
-			side = 0
-		}
-
-		switch {
-		case !c.Fresh:
-		case side == 1 && v.isBehindBadBorder(c.Colo, t):
-		case c.explained, c.doubted && trusted:
-			blind[side]++
-		case c.Blind && c.Vote.State != VoteUp && (seen || t.Uplink == NoUplink || side == 1 && v.isConnected()):
-			blind[side]++
-		default:
-			from[side] = append(from[side], c)
-		}
-	}
-
-	if len(from[1]) > 0 {
-		return from[1], blind[1], true
-	}
-	return from[0], blind[0] + blind[1], false
-}
-
-// isBehindBadBorder reports whether an upstream of colo loses packets on its links to other networks. Such a colo has
-// no vote on targets in other colos. badBorders finds these upstreams.
-func (v *Verdicts) isBehindBadBorder(colo string, t Target) bool {
-	return overlap(v.badBorders[familyOf(t.Addr)], coloUpstreams(v.network, colo))
-}
 
 // voteCount is the result of counting votes on whether a target is lossy or down. The fields call this the bad state.
 type voteCount struct {
@@ -176,166 +214,6 @@ type voteCount struct {
 	summary   string
 	groups    []group // provider groups that were counted
 	byHistory bool    // the quorum exists only because the target was confirmed down before
-}
-
-// isCountedByNode reports whether the votes on a target are counted by node, and not by provider group. This applies to
-// an address outside all colos. It also applies to a service that is steered by address if no voter is in a colo,
-// because then there are no provider groups.
-func (v *Verdicts) isCountedByNode(t Target, votes []Counted) bool {
-	if t.Uplink == NoUplink {
-		return true
-	}
-	if t.ID&serviceBit == 0 || slices.ContainsFunc(votes, func(c Counted) bool { return c.Colo != "" }) {
-		return false
-	}
-
-	s := v.index.roster.find(t.ID)
-	return s != nil && s.byAddress
-}
-
-// countNodes counts the votes on an address for which isCountedByNode is true. Each node has one vote. A vote is bad if
-// its state is threshold or worse. While the address is up, a bad vote counts as up if its last probe has passed. The
-// first row that fits applies:
-//
-//	bad votes        and                                                                  result
-//	fewer than half                                                                       no quorum
-//	half or more     the address already has that state                                   quorum
-//	any number       all report silence, the address is up, and more votes are expected   no quorum
-//	the only vote    the address has just gone silent, and other nodes may still vote     no quorum
-//	half             a node in a colo says up, or all that do are off the server           no quorum
-//	half             their last probes have passed, or the silence has only just begun    no quorum
-//	half             all report silence, and a lost node has said up since it began       no quorum
-//	half             all report late pages, and another node gets its pages sooner        no quorum
-//	half or more     all report silence, share an upstream, and another colo says up      no quorum
-//	any other                                                                             quorum
-//
-// A tie is a quorum, because the node that says up may run on the failed server, and reach it when no other node does.
-// This cannot be true of a node in a colo. If only blind nodes say up, a tie does not wait for a node that is not
-// heard. While the address is lossy, up votes younger than sameTrouble do not count against half.
-//
-// votes has the votes that count. all has every vote, including those of nodes that are no longer heard.
-func (v *Verdicts) countNodes(t Target, votes, all []Counted, threshold VoteState, was targetHistory) voteCount {
-	// A node that returns learns a recovery delay from the others, if all outside the server have it.
-	learns := v.hasJustJoined() &&
-		!slices.ContainsFunc(votes, func(c Counted) bool { return c.isOutside() && c.Vote.State < threshold })
-	if learns && slices.ContainsFunc(votes, func(c Counted) bool { return c.fromItself && c.Observer == v.self }) {
-		was.up, was.state = false, threshold
-	}
-
-	isBad := func(c Counted) bool { return c.Vote.State >= threshold && !(was.up && c.Vote.worksAgain()) }
-	bad := util.Filter(votes, isBad)
-	if len(bad) == 0 {
-		return voteCount{summary: withCount("up", nil, len(votes))}
-	}
-
-	// A server's own node cannot find loss by probing itself, but its witnesses can confirm it.
-	if bad[0].Vote.isLosing() {
-		bad = append(bad, util.Filter(votes, func(c Counted) bool {
-			line := v.trust[c.Observer][t.family()]
-			return c.fromItself && !isBad(c) && line.losing && !line.clean && line.witnessed
-		})...)
-	}
-
-	failure := commonFailure(votes, threshold)
-	cause := cmp.Or(failure.Detail, threshold.String())
-	if failure.Cause == 0 && threshold == VoteDown { // the latest probe of each node has passed
-		cause = worksAgain
-	}
-
-	// A node that has only begun to probe has had no time to find a loss.
-	early := util.Count(votes, func(c Counted) bool {
-		return was.state == VoteLossy && bad[0].Vote.isLosing() && !c.isBad() && v.now.Sub(c.Vote.Since) < sameTrouble
-	})
-
-	r := voteCount{anyBad: true, summary: withCount(cause, bad, len(votes))}
-	switch objection := v.objection(t, votes, bad, all, threshold, was); {
-	case objection == "":
-		r.reached = true
-	case was.state >= threshold && 2*len(bad) >= len(votes)-early:
-		r.reached, r.byHistory = true, !learns
-	default:
-		r.summary += ", " + objection
-	}
-	r.alone, r.witnessed = r.reached && len(bad) == 1, !isBad(bad[len(bad)-1])
-	return r
-}
-
-// withCount adds to a result which of the voting nodes report it; nil means all. Long names are cut to fit a report.
-func withCount(result string, by []Counted, of int) string {
-	if of == 1 {
-		return result + " (seen by one node)"
-	} else if by == nil || len(by) == of {
-		return fmt.Sprintf("%s (%d of %d nodes)", result, of, of)
-	}
-	names := util.Map(by, func(c Counted) string { return fmt.Sprintf("%.40s", c.Observer) })
-	return fmt.Sprintf("%s (%d of %d nodes: %s)", result, len(by), of, util.FirstFew(names, 3, " and "))
-}
-
-const worksAgain = "works again, and waits out its recovery delay"
-
-// tieDelay is how long an address must be silent before a tie counts as a quorum. This gives other nodes time to report
-// whether they reach it.
-const tieDelay = 400 * time.Millisecond
-
-// objection returns why the bad votes on an address are no quorum, or "" if they are one. The chart above countNodes
-// has the rules.
-func (v *Verdicts) objection(t Target, votes, bad, all []Counted, threshold VoteState, was targetHistory) string {
-	n := v.network
-	coloSaysUp := func(without string) bool {
-		return slices.ContainsFunc(votes, func(c Counted) bool {
-			upstreams := coloUpstreams(n, c.Colo)
-			return c.Vote.State < threshold && upstreams != nil && !slices.Contains(upstreams, without)
-		})
-	}
-	seesUp := func(c Counted) bool { return c.Vote.State < threshold && !v.trust[c.Observer][t.family()].blind }
-
-	// A tie does not count while a further node may still vote up, or while silence has only just begun.
-	answered := slices.ContainsFunc(bad, func(c Counted) bool { return c.Vote.answered() })
-	lastSaidUp := slices.ContainsFunc(all, func(c Counted) bool {
-		return !c.Fresh && c.isOutside() && c.reachedAfter(bad[0].Vote.Since, v.now)
-	})
-	voteIsMissing := v.hasJustJoined() && was.up || lastSaidUp ||
-		v.lacksVotes(all) && v.now.Sub(bad[0].Vote.Since) < afterReconnect
-	awaitsNode := voteIsMissing && !answered && slices.ContainsFunc(votes, seesUp)
-	certain := answered || was.down && bad[0].Vote.Silent() || slices.ContainsFunc(bad, func(c Counted) bool {
-		waited := !was.up || was.ramping || v.now.Sub(c.Vote.Since).Abs() >= oneSidedFor
-		return c.Vote.isDead(v.now) || c.Vote.Silent() && c.Vote.State == VoteLossy && waited
-	})
-	reached := !answered && len(bad) <= util.Count(all, func(c Counted) bool {
-		return c.Fresh && c.fromElsewhere && c.Vote.isClean() && (!c.doubted || threshold == VoteDown)
-	})
-
-	tie := 2*len(bad) == len(votes)
-	minority := 2*len(bad) < len(votes)
-	weakTie := tie && (coloSaysUp("") || reached || !certain || awaitsNode)
-	if minority || weakTie || (tie && isOutlier(t, votes, bad, threshold)) {
-		return "no majority"
-	}
-
-	// An address that was up stays up while other nodes are about to vote.
-	onlyVoteIsNew := len(all) == 1 && bad[0].Vote.Silent() && !certain
-	if was.up && v.self != "" && v.Alone == "" && !answered && (was.awaits && len(bad) < several || onlyVoteIsNew) {
-		return "no majority"
-	}
-
-	for _, upstream := range coloUpstreams(n, bad[0].Colo) {
-		unexplained := func(c Counted) bool {
-			return c.Vote.answered() || !slices.Contains(coloUpstreams(n, c.Colo), upstream)
-		}
-		if coloSaysUp(upstream) && !slices.ContainsFunc(bad, unexplained) {
-			return "but " + upstream + " alone would explain it"
-		}
-	}
-	return ""
-}
-
-// isOutlier reports whether the bad votes only wait for pages, which another node gets sooner. Each node has a single
-// request in a server, and any site is late with one now and then.
-func isOutlier(t Target, votes, bad []Counted, threshold VoteState) bool {
-	getsPages := func(c Counted) bool {
-		return c.Vote.State < threshold && (!c.Vote.Turning || c.Vote.Cause == CauseSlow)
-	}
-	return IsURL(t.Check) && allLate(bad) && slices.ContainsFunc(votes, getsPages)
 }
 
 // countQuorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes. Each group has
@@ -356,31 +234,29 @@ func isOutlier(t Target, votes, bad []Counted, threshold VoteState) bool {
 func countQuorum(n *Network, t Target, votes []Counted, threshold VoteState, confirmed bool) voteCount {
 	r := voteCount{groups: groupVotes(n, votes, threshold)}
 	bad, of := tally(r.groups, "")
-	r.summary = fmt.Sprintf("%d of %d provider groups say up", of, of)
-	if r.anyBad = bad > 0; !r.anyBad {
+	if bad == 0 {
+		r.summary = fmt.Sprintf("%d of %d provider groups say up", of, of)
 		return r
 	}
 
+	r.anyBad = true
 	r.summary = fmt.Sprintf("%d of %d provider groups say %s%s", bad, of, threshold, commonCause(votes, threshold))
 	if 2*bad <= of {
-		r.summary += ", no majority"
+		r.summary += ", " + noMajority
 		return r
 	}
 
-	for _, upstream := range n.upstreams {
-		if n.uplinks[t.Uplink].Has(upstream) {
-			continue
-		}
-		if bad, of := tally(r.groups, upstream); of > 0 && 2*bad <= of {
-			if r.byHistory = confirmed; confirmed {
-				break
-			}
-			r.summary += ", but " + upstream + " alone would explain it"
-			return r
-		}
+	explains := func(upstream string) bool {
+		bad, of := tally(r.groups, upstream)
+		return !n.uplinks[t.Uplink].Has(upstream) && of > 0 && 2*bad <= of
+	}
+	other := slices.IndexFunc(n.upstreams, explains)
+	if other >= 0 && !confirmed {
+		r.summary += ", but " + n.upstreams[other] + " alone would explain it"
+		return r
 	}
 
-	r.reached = true
+	r.reached, r.byHistory = true, other >= 0
 	return r
 }
 
@@ -449,101 +325,82 @@ func countInside(votes []Counted, threshold VoteState) voteCount {
 	}
 }
 
-// nextAnswers returns the next value of Verdict.answers: whether at least half of the failed probes of the targets got
-// an answer. A target that is recovering has no failed probe. In that case the result comes from v, the previous
-// verdict.
-func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
-	answered, silent := 0, 0
-	for _, t := range targets {
-		answered += util.Count(t.counted, func(c Counted) bool { return c.Vote.answered() })
-		silent += util.Count(t.counted, func(c Counted) bool { return c.Vote.Silent() })
-	}
-
-	if answered+silent == 0 {
-		return v != nil && v.answers && (v.Measured > Up || v.Lossy || v.Loss > 0)
-	}
-	return answered >= silent
+// targetHistory has the facts from earlier verdicts that decide a close vote on a target.
+type targetHistory struct {
+	state    VoteState // a tie keeps this: down if the target is confirmed down, lossy if it was lossy, else up
+	up, down bool      // the last verdict
+	answers  bool      // the failed probes got an answer
+	ramping  bool      // it has just recovered
+	awaits   bool      // further votes are expected, see lastNewVoters
 }
 
-// failureOf returns the best grade among the targets that are down or lossy, or 0 if there are none. If nothing is
-// healthy, answers use the target with the best grade. The first row that fits applies:
+// historyOf returns the history of a target. v is the previous verdict, and may be nil.
+func (v *Verdict) historyOf(t TargetID, newVoters, now time.Time) targetHistory {
+	s := targetHistory{awaits: now.Sub(newVoters) < 2*tieDelay}
+	if v == nil {
+		return s
+	}
+	s.up, s.down = v.Measured == Up, v.Measured == Down
+	s.answers, s.ramping = v.answers, v.Ramp.Active()
+
+	isHeldSilent := v.Stale && v.failure == gradeHidden && !v.Lossy
+	hasNeverAnswered := v.unreached && v.Measured == Unknown
+	switch {
+	case v.isConfirmed(t, now) || isHeldSilent || hasNeverAnswered:
+		s.state = VoteDown
+	case v.Lossy:
+		s.state = VoteLossy
+	}
+	return s
+}
+
+// lastNewVoters returns the time of the last sign that more votes will arrive soon, as happens during an edit. One sign
+// is that a node's up vote disappears, although the node can vote. The other is that a node's first vote on a new check
+// is not up. v is the previous verdict, and may be nil.
+func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(observer string) bool) time.Time {
+	if v == nil {
+		return time.Time{}
+	}
+
+	lacks := func(list []Counted, c Counted) bool { return voteOf(list, c.Observer).Observer == "" }
+	left := func(c Counted) bool { return c.Vote.State == VoteUp && lacks(votes, c) && canVote(c.Observer) }
+	joined := func(c Counted) bool { return v.former != 0 && c.isBad() && lacks(v.Votes, c) }
+
+	if slices.ContainsFunc(v.Votes, left) || slices.ContainsFunc(votes, joined) {
+		return now
+	}
+	return v.newVoters
+}
+
+// confirmedFor is how long a target counts as confirmed down after a quorum found it down. During this time a majority
+// keeps it down, even if another upstream could explain the votes (see countQuorum). It is longer than the slowest
+// recovery.
+const confirmedFor = 10 * time.Minute
+
+// isConfirmed reports whether a full quorum found the target down within confirmedFor, and the target has stayed down
+// since. A node that has just started does not know of that quorum. It agrees with the others again after confirmedFor
+// at the latest.
+func (v *Verdict) isConfirmed(t TargetID, now time.Time) bool {
+	return v != nil && !v.confirmed[t].IsZero() && now.Sub(v.confirmed[t]) <= confirmedFor
+}
+
+// confirm returns when a full quorum last found each target down.
 //
-//	the votes                                                grade
-//	show that its pages arrive late                          slow
-//	may come from loss between the only two colos            hidden: the same for both, so that nobody moves
-//	all show that the latest probe has passed                recovering
-//	show that it answers only its own node                   hidden
-//	show that it works sometimes, or for some nodes          partial
-//	mostly get the page too late, or meet a rate limit       partial
-//	mostly get no answer, but one still waits                unseen
-//	mostly get a wrong page or certificate                   wrong
-//	mostly get no answer, from outside                       silent
-//	mostly are refused, or its own node gets nothing         refused
-func failureOf(targets []targetVerdict) (best gradeSet) {
-	for _, t := range targets {
-		if t.isSlow() {
-			return gradeSlow // a service has one target
-		}
-		if t.state != Down && (t.target.ID&serviceBit == 0 || !t.failsInPart()) {
-			continue
+//	the target is                                   last full quorum
+//	not down                                        -
+//	down, with a full quorum                        now
+//	down, because it was confirmed before           as before
+func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]time.Time {
+	var list map[TargetID]time.Time
+	for _, t := range util.Filter(targets, func(t targetVerdict) bool { return t.state == Down }) {
+		if list == nil {
+			list = map[TargetID]time.Time{}
 		}
 
-		grade, cause := gradeWrong, commonFailure(t.counted, VoteLossy)
-		waits := slices.ContainsFunc(t.counted, Counted.awaitsPage)
-		reaching := util.Filter(t.counted, func(c Counted) bool {
-			return c.Vote.State != VoteDown || c.Vote.Cause == 0
-		})
-
-		switch {
-		case t.target.ID&serviceBit == 0 && t.counted[0].Doubt != "" && !cause.answered():
-			grade = gradeHidden
-		case cause.Cause == 0:
-			grade = gradeRecovering
-		case len(reaching) == 1 && reaching[0].fromItself && (cause.Silent() || cause.Cause == CauseRefused) &&
-			t.state == Down && !waits:
-			grade = gradeHidden
-			if len(t.counted) > 2 && cause.Silent() { // several paths are unlikely to fail together
-				grade = gradeSilent
-			}
-		case len(reaching) > 0:
-			grade = gradePartial
-		case cause.Cause == CauseSlow, cause.Cause == CauseRateLimit:
-			grade = gradePartial
-		case cause.Silent() && waits:
-			grade = gradeUnseen
-		case cause.Silent() && slices.ContainsFunc(t.counted, Counted.isOutside):
-			grade = gradeSilent
-		case cause.Silent(), cause.Cause == CauseRefused:
-			grade = gradeRefused
+		list[t.target.ID] = now
+		if t.byHistory {
+			list[t.target.ID] = v.confirmed[t.target.ID]
 		}
-
-		best = min(cmp.Or(best, grade), grade)
 	}
-	return best
-}
-
-// Silent reports whether the verdict is down because probes get no answer. Only then may an upstream be the cause.
-func (v *Verdict) Silent() bool { return v.Measured == Down && !v.answers }
-
-// Recovering reports whether the verdict is down only because of the recovery delay.
-func (v *Verdict) Recovering() bool {
-	return v.Measured == Down && !v.Stale && v.failure == gradeRecovering
-}
-
-// Slow reports whether clients prefer other servers only because the pages of this one arrive late.
-func (v *Verdict) Slow() bool {
-	return v.Measured > Up && (v.failure == gradeSlow || v.failsOnlyBy(CauseSlow))
-}
-
-// Limited reports whether the server fails its check only because it limits the rate of the probes.
-func (v *Verdict) Limited() bool { return v.Measured > Up && v.failsOnlyBy(CauseRateLimit) }
-
-func (v *Verdict) failsOnlyBy(cause Cause) bool {
-	return v.failure == gradePartial && commonFailure(v.Votes, VoteLossy).Cause == cause
-}
-
-// Hidden reports whether a server is down, although clients may still get its pages. Its own node gets them, or this
-// node has lost it together with other nodes, or its page may still come.
-func (v *Verdict) Hidden() bool {
-	return v.Measured == Down && v.failure&(gradeHidden|gradeUnseen) != 0
+	return list
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -47,7 +46,15 @@ type UpstreamVerdict struct {
 	failingFamilies [families]bool // families in which its uplinks fail; set only while the upstream is failing
 }
 
-// judgeUpstreams finds the upstreams that are failing, and marks their remaining uplinks as at risk.
+// uplinkSet has the verdicts on all uplinks of a network.
+type uplinkSet struct {
+	network  *Network
+	verdicts []Verdict // by UplinkIndex
+}
+
+func (v *Verdicts) uplinkSet() uplinkSet { return uplinkSet{v.network, v.Uplinks} }
+
+// judgeUpstreams finds the upstreams that are failing.
 //
 //	the upstream                            its state
 //	is drained                              drained
@@ -56,16 +63,16 @@ type UpstreamVerdict struct {
 //	is any other                            unknown
 //
 // The measured state may not change more than maxChanges times within changeWindow, as with uplinks.
-func (v *Verdicts) judgeUpstreams(f Facts) {
-	n := v.network
-	v.Upstreams = make([]UpstreamVerdict, len(n.upstreams))
+func (set uplinkSet) judgeUpstreams(f *Facts) []UpstreamVerdict {
+	n := set.network
+	upstreams := make([]UpstreamVerdict, len(n.upstreams))
 
-	a := v.attribute(f.Before)
+	a := set.attribute(f.Before)
 	for i, name := range n.upstreams {
 		before := cmp.Or(f.Before.upstream(name), &UpstreamVerdict{})
 
-		verdict := &v.Upstreams[i]
-		v.measureUpstream(verdict, name, a, before, f.Now)
+		verdict := &upstreams[i]
+		set.measureUpstream(verdict, name, a, before, f.Now)
 
 		verdict.State = verdict.Measured
 		if o := activeDrain(placeOfUpstream(name), f.Overrides, f.Now); o != nil {
@@ -78,15 +85,14 @@ func (v *Verdicts) judgeUpstreams(f Facts) {
 			verdict.Since = before.Since
 		}
 	}
-
-	v.markAtRisk()
+	return upstreams
 }
 
 // measureUpstream fills in the measured state of an upstream, with its reason and evidence.
-func (v *Verdicts) measureUpstream(
+func (set uplinkSet) measureUpstream(
 	u *UpstreamVerdict, name string, a attribution, before *UpstreamVerdict, now time.Time,
 ) {
-	through, elsewhere := v.countUplinks(name, attribution{})
+	through, elsewhere := set.countUplinks(name, attribution{})
 	found, failing := a.failedUpstreams[name]
 	failed := before.Measured == UpstreamFailing
 
@@ -98,8 +104,8 @@ func (v *Verdicts) measureUpstream(
 
 	switch {
 	case failing:
-		u.Measured, u.failingFamilies = UpstreamFailing, v.familiesOf(found.through.down)
-		u.Evidence = v.newEvidence(found, before, now)
+		u.Measured, u.failingFamilies = UpstreamFailing, set.familiesOf(found.through.down)
+		u.Evidence = set.newEvidence(found, before, now)
 		u.Reason = u.Evidence.summary(now)
 	case kept:
 		u.Measured, u.failingFamilies = UpstreamFailing, before.failingFamilies
@@ -115,7 +121,7 @@ func (v *Verdicts) measureUpstream(
 		u.Evidence.Until = now
 	}
 
-	if answering := v.countAnswering(name); answering > 0 {
+	if answering := set.countAnswering(name); answering > 0 {
 		u.Reason += fmt.Sprintf("; not counted: %s where the servers answer wrongly",
 			util.Plural(answering, "uplink"))
 	}
@@ -126,10 +132,9 @@ func (v *Verdicts) measureUpstream(
 
 // countAnswering counts upstream's uplinks that are down because their servers answer wrongly. The upstream does not
 // cause such failures.
-func (v *Verdicts) countAnswering(upstream string) (count int) {
-	for u := range v.Uplinks {
-		if is := &v.Uplinks[u]; is.Measured == Down && is.answers && !v.before03 &&
-			v.network.uplinks[u].Has(upstream) {
+func (set uplinkSet) countAnswering(upstream string) (count int) {
+	for u := range set.verdicts {
+		if is := &set.verdicts[u]; is.Measured == Down && is.answers && set.network.uplinks[u].Has(upstream) {
 			count++
 		}
 	}
@@ -137,10 +142,10 @@ func (v *Verdicts) countAnswering(upstream string) (count int) {
 }
 
 // familiesOf returns the families in which any of the uplinks is down or lossy.
-func (v *Verdicts) familiesOf(uplinks []UplinkIndex) (failing [families]bool) {
+func (set uplinkSet) familiesOf(uplinks []UplinkIndex) (failing [families]bool) {
 	for _, u := range uplinks {
 		for f := range families {
-			is := v.Uplinks[u].forFamily(f)
+			is := set.verdicts[u].forFamily(f)
 			failing[f] = failing[f] || is.Measured == Down || is.Lossy
 		}
 	}
@@ -149,10 +154,10 @@ func (v *Verdicts) familiesOf(uplinks []UplinkIndex) (failing [families]bool) {
 
 // markAtRisk marks the remaining uplinks of failing upstreams as at risk, because they may fail next. An uplink may
 // also have a verdict for each address family. Such a verdict is marked only if the upstream fails in that family.
-func (v *Verdicts) markAtRisk() {
-	n := v.network
+func (set uplinkSet) markAtRisk(upstreams []UpstreamVerdict) {
+	n := set.network
 	for i, name := range n.upstreams {
-		if v.Upstreams[i].Measured != UpstreamFailing {
+		if upstreams[i].Measured != UpstreamFailing {
 			continue
 		}
 
@@ -161,9 +166,9 @@ func (v *Verdicts) markAtRisk() {
 				continue
 			}
 
-			uplink := &v.Uplinks[u]
+			uplink := &set.verdicts[u]
 			uplink.markAtRisk(name)
-			for f, failing := range v.Upstreams[i].failingFamilies {
+			for f, failing := range upstreams[i].failingFamilies {
 				if failing && uplink.Families != nil {
 					uplink.Families[f].markAtRisk(name)
 				}
@@ -205,7 +210,7 @@ type Evidence struct {
 }
 
 // newEvidence collects the evidence for a failing upstream.
-func (v *Verdicts) newEvidence(found upstreamFailure, before *UpstreamVerdict, now time.Time) Evidence {
+func (set uplinkSet) newEvidence(found upstreamFailure, before *UpstreamVerdict, now time.Time) Evidence {
 	e := Evidence{Lossy: true, Since: now}
 	e.ElsewhereDown, e.ElsewhereOf = len(found.elsewhere.down), found.elsewhere.total()
 	if before.Measured == UpstreamFailing {
@@ -213,20 +218,20 @@ func (v *Verdicts) newEvidence(found upstreamFailure, before *UpstreamVerdict, n
 	}
 
 	for _, u := range found.through.down {
-		if since := v.Uplinks[u].failingSince(); !since.IsZero() && since.Before(e.Since) {
+		if since := set.verdicts[u].failingSince(); !since.IsZero() && since.Before(e.Since) {
 			e.Since = since
 		}
-		e.Lossy = e.Lossy && v.Uplinks[u].Measured != Down
+		e.Lossy = e.Lossy && set.verdicts[u].Measured != Down
 	}
 
-	e.Seen, e.Groups = v.countGroups(found.through.down)
+	e.Seen, e.Groups = set.countGroups(found.through.down)
 
-	e.Down = namesOfLost(v.network, func(u UplinkIndex, _ string) bool {
+	e.Down = namesOfLost(set.network, func(u UplinkIndex, _ string) bool {
 		return slices.Contains(found.through.down, u)
 	})
 	e.Lost = e.Down
 	if before.Measured == UpstreamFailing {
-		e.Lost = namesOfLost(v.network, func(_ UplinkIndex, name string) bool {
+		e.Lost = namesOfLost(set.network, func(_ UplinkIndex, name string) bool {
 			return slices.Contains(e.Down, name) || slices.Contains(before.Evidence.Lost, name)
 		})
 	}
@@ -242,7 +247,7 @@ func (v *Verdict) failingSince() time.Time {
 
 	since := v.lossState.since
 	for f := range families {
-		if of := v.forFamily(f).lossState.since; since.IsZero() || !of.IsZero() && of.Before(since) {
+		if of := v.forFamily(f).lossState.since; since.IsZero() || (!of.IsZero() && of.Before(since)) {
 			since = of
 		}
 	}
@@ -251,10 +256,10 @@ func (v *Verdict) failingSince() time.Time {
 
 // countGroups counts the provider groups that vote on any of uplinks, and returns that number in of. seen counts the
 // groups that find most of these uplinks down.
-func (v *Verdicts) countGroups(uplinks []UplinkIndex) (seen, of int) {
+func (set uplinkSet) countGroups(uplinks []UplinkIndex) (seen, of int) {
 	lead := map[string]int{} // by group: how many more uplinks it finds down than up
 	for _, u := range uplinks {
-		for name, down := range v.Uplinks[u].groupSaysDown {
+		for name, down := range set.verdicts[u].groupSaysDown {
 			if down {
 				lead[name]++
 			} else {
@@ -350,29 +355,25 @@ type upstreamFailure struct{ through, elsewhere uplinkCount }
 //
 // A colo that has lost all of its two or more uplinks has probably failed by itself, and is ignored. An uplink without
 // usable votes keeps its last verdict. If that verdict is down, it counts only against an upstream that was already
-// failing. An uplink whose servers answer wrongly counts as healthy, because the path to it works. Releases 0.1 and 0.2
-// count such an uplink as down, so all nodes do the same while one of these releases is in the cluster.
-//
-// While a node of release 0.1 is in the cluster, the rules of that release apply: no colo is ignored, and an upstream
-// can be a candidate as soon as 60 % of its uplinks are down.
-func (v *Verdicts) attribute(before *Verdicts) attribution {
+// failing. An uplink whose servers answer wrongly counts as healthy, because the path to it works.
+func (set uplinkSet) attribute(before *Verdicts) attribution {
 	a := attribution{
 		failedUpstreams: map[string]upstreamFailure{},
 		explainedBy:     map[UplinkIndex]string{},
-		ignoredColos:    v.failedColos(),
+		ignoredColos:    set.failedColos(),
 		notAccused:      map[string]bool{},
 	}
-	for _, name := range v.network.upstreams {
+	for _, name := range set.network.upstreams {
 		was := before.upstream(name)
-		a.notAccused[name] = !v.legacy && (was == nil || was.Measured != UpstreamFailing)
+		a.notAccused[name] = was == nil || was.Measured != UpstreamFailing
 	}
 
 	for {
 		best := ""
 		var found upstreamFailure
-		for _, name := range v.network.upstreams {
-			through, elsewhere := v.countUplinks(name, a)
-			if through.isUpstreamFailure(elsewhere, v.legacy) && (best == "" || through.betterThan(found.through)) {
+		for _, name := range set.network.upstreams {
+			through, elsewhere := set.countUplinks(name, a)
+			if through.isUpstreamFailure(elsewhere) && (best == "" || through.betterThan(found.through)) {
 				best, found = name, upstreamFailure{through, elsewhere}
 			}
 		}
@@ -389,26 +390,23 @@ func (v *Verdicts) attribute(before *Verdicts) attribution {
 }
 
 // failedColos returns the colos with several uplinks that are all down.
-func (v *Verdicts) failedColos() map[ColoIndex]bool {
+func (set uplinkSet) failedColos() map[ColoIndex]bool {
 	lost := map[ColoIndex]bool{}
 	down := map[ColoIndex]int{}
-	for u, c := range v.network.coloOf {
-		if v.Uplinks[u].Measured == Down && !v.legacy {
+	for u, c := range set.network.coloOf {
+		if set.verdicts[u].Measured == Down {
 			down[c]++
-			lost[c] = down[c] > 1 && down[c] == len(v.network.colos[c].Uplinks)
+			lost[c] = down[c] > 1 && down[c] == len(set.network.colos[c].Uplinks)
 		}
 	}
 	return lost
 }
 
 // isUpstreamFailure decides whether an upstream is failing. It compares the uplinks through this upstream with those
-// elsewhere. If legacy is true, it uses the rule of release 0.1.
-func (s uplinkCount) isUpstreamFailure(elsewhere uplinkCount, legacy bool) bool {
+// elsewhere.
+func (s uplinkCount) isUpstreamFailure(elsewhere uplinkCount) bool {
 	down := len(s.down)
 	enough := down >= s.healthy+2
-	if legacy {
-		enough = 10*down >= 6*s.total()
-	}
 	return len(s.colos) >= 2 && enough && twiceAsHigh(down, s.total(), len(elsewhere.down), elsewhere.total())
 }
 
@@ -419,13 +417,13 @@ func twiceAsHigh(down, of, elsewhereDown, elsewhereOf int) bool {
 
 // betterThan reports whether the upstream counted in s explains the outage better than the one counted in other.
 func (s uplinkCount) betterThan(other uplinkCount) bool {
-	return s.healthy < other.healthy || s.healthy == other.healthy && len(s.down) > len(other.down)
+	return cmp.Or(cmp.Compare(s.healthy, other.healthy), cmp.Compare(len(other.down), len(s.down))) < 0
 }
 
 // countUplinks counts the measured uplinks through an upstream, and all others. It skips uplinks that a failing
 // upstream already explains, and uplinks of ignored colos.
-func (v *Verdicts) countUplinks(upstream string, a attribution) (through, elsewhere uplinkCount) {
-	n := v.network
+func (set uplinkSet) countUplinks(upstream string, a attribution) (through, elsewhere uplinkCount) {
+	n := set.network
 	through.colos, elsewhere.colos = map[ColoIndex]bool{}, map[ColoIndex]bool{}
 
 	for i := range n.uplinks {
@@ -435,13 +433,17 @@ func (v *Verdicts) countUplinks(upstream string, a attribution) (through, elsewh
 			s = &through
 		}
 
-		switch is := &v.Uplinks[u]; {
-		case is.Measured == Unknown || a.explainedBy[u] != "" || a.ignoredColos[n.coloOf[u]]:
-		case is.Measured == Down && is.Stale && a.notAccused[upstream]:
-		case (is.Measured == Down || is.Lossy) && (!is.answers || v.before03):
+		is := &set.verdicts[u]
+		isSetAside := a.explainedBy[u] != "" || a.ignoredColos[n.coloOf[u]]
+		isOldNews := is.Measured == Down && is.Stale && a.notAccused[upstream]
+		if is.Measured == Unknown || isSetAside || isOldNews {
+			continue
+		}
+
+		if (is.Measured == Down || is.Lossy) && !is.answers {
 			s.down = append(s.down, u)
 			s.colos[n.coloOf[u]] = true
-		default:
+		} else {
 			s.healthy++
 		}
 	}
@@ -465,167 +467,3 @@ func (a attribution) summary(through, elsewhere uplinkCount) string {
 		return text + fmt.Sprintf(", %d of them explained by %s", len(explained), strings.Join(by, " and ")) + others
 	}
 }
-
-// HosterVerdict says that a hoster is failing. A hoster is an autonomous system (AS). For an address outside all colos,
-// it plays the role of the upstream. The verdict explains an outage, and changes no answer.
-type HosterVerdict struct {
-	ASN   uint32
-	Name  string    // of the organization; "": not known
-	Since time.Time // when the first address of this failure fell silent
-
-	Down, Of                   int // its checked addresses: how many are silent, and how many there are
-	ElsewhereDown, ElsewhereOf int // the same for all other addresses outside colos
-
-	most int // highest value of Down in this failure
-}
-
-// AS returns the number as text, such as "AS64496".
-func (h *HosterVerdict) AS() string { return fmt.Sprintf("AS%d", h.ASN) }
-
-// Reason returns the evidence.
-func (h *HosterVerdict) Reason() string {
-	return fmt.Sprintf("%d of %d addresses do not answer", h.Down, h.Of) +
-		amongOthers(h.ElsewhereDown, h.ElsewhereOf, "hosters")
-}
-
-// Hoster returns the verdict on an AS if it is failing, or nil.
-func (v *Verdicts) Hoster(asn uint32) *HosterVerdict {
-	if v == nil {
-		return nil
-	}
-	return firstMatch(v.Hosters, func(h *HosterVerdict) bool { return h.ASN == asn })
-}
-
-const (
-	leastSilent    = 3                // fewer silent addresses may all belong to one server
-	manySilent     = 20               // this many addresses of a hoster do not go silent together by chance
-	togetherWithin = time.Minute      // failures within this time count as happening together
-	oldFailure     = 10 * time.Minute // a failure of this age ends even if a few addresses never return
-)
-
-// judgeHosters finds the failing hosters one by one, as Verdicts.attribute does for upstreams. Only silent addresses
-// count against a hoster. The first row that fits applies:
-//
-//	its silent addresses                                                  the hoster is
-//	are fewer than three                                                  not failing
-//	belong to a failure older than ten minutes, and 90 % are back         not failing
-//	belong to a failure that is already known                             failing
-//	have less than twice the share of silent addresses elsewhere          not failing
-//	are at least two more than its other addresses                        failing
-//	include 20 that fell silent in the last minute                        failing: it may have several data centers
-//	any other                                                             not failing
-func (v *Verdicts) judgeHosters(f *Facts) {
-	silent, all := v.silentByHoster(f)
-	v.addressCounts = cmp.Or(f.Before, v).addressCounts
-
-	numbers := slices.DeleteFunc(slices.Collect(maps.Keys(silent)), func(asn uint32) bool {
-		return asn == 0 || len(silent[asn].since) < leastSilent
-	})
-
-	if len(numbers) == 0 {
-		return
-	}
-
-	v.addressCounts = v.addressCounts.renew(&v.index)
-	slices.SortFunc(numbers, func(a, b uint32) int {
-		return cmp.Or(cmp.Compare(len(silent[b].since), len(silent[a].since)), cmp.Compare(a, b))
-	})
-
-	of := v.addressCounts.all
-	for _, asn := range numbers {
-		h := HosterVerdict{ASN: asn, Name: silent[asn].name, Down: len(silent[asn].since)}
-		h.Of = max(h.Down, v.addressCounts.byASN[asn])
-		h.ElsewhereDown, h.ElsewhereOf = all-h.Down, max(of-h.Of, all-h.Down)
-		if h.judge(silent[asn], f.Before.Hoster(asn), f.Now) {
-			v.Hosters = append(v.Hosters, h)
-			all, of = h.ElsewhereDown, h.ElsewhereOf
-		}
-	}
-}
-
-// judge reports whether the hoster is failing, and sets h.Since.
-func (h *HosterVerdict) judge(silent silentAddresses, before *HosterVerdict, now time.Time) bool {
-	if before != nil {
-		left, _ := silent.after(before.Since.Add(-togetherWithin))
-		h.Since, h.most = before.Since, max(before.most, left)
-		return left >= leastSilent && (now.Sub(h.Since) < oldFailure || 10*left > h.most)
-	}
-
-	recent, first := silent.after(now.Add(-togetherWithin))
-	if recent < leastSilent {
-		_, first = silent.after(time.Time{})
-	}
-	h.Since = first
-	return twiceAsHigh(h.Down, h.Of, h.ElsewhereDown, h.ElsewhereOf) && (2*h.Down >= h.Of+2 || recent >= manySilent)
-}
-
-// silentAddresses are the silent addresses of one hoster.
-type silentAddresses struct {
-	name  string
-	since map[netip.Addr]time.Time
-}
-
-// after returns how many addresses fell silent after t, and the earliest time at which one of them did.
-func (s silentAddresses) after(t time.Time) (count int, first time.Time) {
-	for _, since := range s.since {
-		if !since.After(t) {
-			continue
-		}
-		if count++; first.IsZero() || since.Before(first) {
-			first = since
-		}
-	}
-	return count, first
-}
-
-// silentByHoster returns the silent addresses outside colos by AS, and their number. As with uplinks, stale verdicts
-// count only against a hoster that was failing already.
-func (v *Verdicts) silentByHoster(f *Facts) (silent map[uint32]silentAddresses, all int) {
-	silent = map[uint32]silentAddresses{}
-	for s := range v.TroubledServices() {
-		asn := s.Site.ASN
-		if s.Uplink != NoUplink || s.Host != "" || !s.Silent() || s.Stale && f.Before.Hoster(asn) == nil {
-			continue
-		}
-
-		if silent[asn].since == nil {
-			silent[asn] = silentAddresses{s.Site.ASName, map[netip.Addr]time.Time{}}
-		}
-		silent[asn].since[s.Addr] = util.Later(silent[asn].since[s.Addr], s.measuredSince)
-	}
-
-	for _, of := range silent {
-		all += len(of.since)
-	}
-	return silent, all
-}
-
-// addressCounts counts the checked addresses outside colos. It is immutable.
-type addressCounts struct {
-	byASN map[uint32]int
-	all   int
-
-	roster    *Roster // what was counted
-	sitesFrom Digest
-}
-
-// renew returns new counts if the services or their sites have changed, and otherwise c.
-func (c *addressCounts) renew(of *serviceIndex) *addressCounts {
-	if c != nil && c.roster == of.roster && c.sitesFrom == of.sitesFrom {
-		return c
-	}
-
-	c = &addressCounts{byASN: map[uint32]int{}, roster: of.roster, sitesFrom: of.sitesFrom}
-	counted := map[netip.Addr]bool{}
-	for _, s := range of.roster.services {
-		if s.Uplink == NoUplink && s.Host == "" && s.Check != "" && !counted[s.Addr] {
-			counted[s.Addr] = true
-			c.byASN[of.sites[s.ID].ASN]++
-		}
-	}
-	c.all = len(counted)
-	return c
-}
-
-// SiteOf returns the site of a service outside all colos.
-func (v *Verdicts) SiteOf(id TargetID) Site { return v.index.sites[id] }

@@ -62,19 +62,15 @@ type Verdict struct {
 	// family is probed, Families is nil, and all answers use the verdict on the uplink.
 	Families *[2]Verdict
 
-	lossState     lossState
-	answers       bool        // the failed probes got an answer, such as a refusal or a wrong page
-	failure       gradeSet    // the kind of failure while it is down or lossy, see failureOf
-	byOneNode     bool        // only one node finds it silent, see OneNode
-	unreached     bool        // this node has no usable vote on it, and gets no answer from it
-	newVoters     time.Time   // see lastNewVoters
-	former        TargetID    // the service that this one has replaced; 0: none
-	inherited     bool        // Measured comes from a replaced check or a lone earlier run: one success ends it
-	undrained     time.Time   // recent end of a drain: no earlier ramp of another verdict sends clients here
-	measuredSince time.Time   // last change of Measured
-	changes       changeTimes // recent changes of Measured
-	cuts          cutCount
-	lastConnected pastVerdict // last verdict that this node made while connected
+	damperMemory
+	answers   bool      // the failed probes got an answer, such as a refusal or a wrong page
+	failure   gradeSet  // the kind of failure while it is down or lossy, see failureOf
+	byOneNode bool      // only one node finds it silent, see OneNode
+	unreached bool      // this node has no usable vote on it, and gets no answer from it
+	newVoters time.Time // see lastNewVoters
+	former    TargetID  // the service that this one has replaced; 0: none
+	inherited bool      // Measured comes from a replaced check or a lone earlier run: one success ends it
+	undrained time.Time // recent end of a drain: no earlier ramp of another verdict sends clients here
 
 	confirmed     map[TargetID]time.Time // by target: when a full quorum last found it down
 	accusers      []string               // the observers whose votes have taken it down
@@ -118,11 +114,14 @@ type Counted struct {
 	Fresh    bool
 
 	// Blind is true if the observer is unreliable: it reaches nothing outside its colo, is cut off from the other
-	// colos, or has a faulty line. For an address outside all colos, Verdicts.mark sets this field instead.
+	// colos, or has a faulty line. For an address outside all colos, doubtBadLine sets this field instead.
 	Blind bool
 
 	// Doubt names a fault of the observer, or of its path, that explains this vote although its line seems to work.
 	Doubt string
+
+	// SetAside names the rule by which a fresh vote does not count, or is "". docs/internals/health.md has the rules.
+	SetAside string
 
 	doubted       bool // the observer may be the cause of this vote, see trust
 	explained     bool // it is the cause
@@ -165,20 +164,11 @@ type Verdicts struct {
 	flaws         map[TargetID]Flaw   // Facts.Flaws
 	loads         []Load              // by ColoIndex, as reported by the colos; nil: not known
 
-	// The state of the cluster.
-	trust          trustTable
-	defects        map[[2]string]time.Time // by observer and wrong answer: when that last counted as its own fault
-	unreliable     map[string]bool         // by observer: its bad votes on uplinks do not count
-	unread         []string                // nodes that are heard, but whose bulletins do not arrive
-	self           string
-	needsObservers bool      // an observer has been doubtful or had a defect, and not all votes have been up since
-	reconnected    time.Time // when this node last heard other nodes again, after it was alone
-	blindAt        time.Time // when it was last blind, since it has been alone
-	aloneSince     time.Time
-	legacy         bool               // a node runs release 0.1, so the rules of that release apply
-	before03       bool               // a node runs release 0.1 or 0.2, see attribute and judgePaths
-	badBorders     [families][]string // upstreams that lose packets at their border; see isBehindBadBorder
-	doubtful       map[TargetID]bool  // targets that need extra probes
+	// What the stages of Judge remember, and where they need more probes.
+	lines            lines
+	defects          defects
+	needsObservers   bool              // an observer has been doubtful or had a defect, and not all votes have been up since
+	doubtfulServices map[TargetID]bool // see doubtfulAmong
 
 	// The tables for answers.
 	homeColo    int // colo that answers before all others, or noColo
@@ -338,11 +328,13 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 		Upstreams: slices.Clone(v.Upstreams),
 		Services:  v.Services,
 		index:     v.index,
-		legacy:    v.legacy,
 		network:   v.network,
 		homeColo:  v.homeColo,
+		Hosters:   v.Hosters,
+		Blind:     v.Blind,
+		left:      v.left,
+		flaws:     v.flaws,
 	}
-	w.left, w.flaws, w.Hosters, w.before03, w.Blind = v.left, v.flaws, v.Hosters, v.before03, v.Blind
 
 	for u := range w.Uplinks {
 		w.Uplinks[u].copyFamilies()
@@ -363,11 +355,12 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 		verdict.Reason = "assumed drained"
 	}
 
-	for name, found := range w.attribute(v).failedUpstreams {
+	uplinks := w.uplinkSet()
+	for name, found := range uplinks.attribute(v).failedUpstreams {
 		upstream := &w.Upstreams[slices.Index(w.network.upstreams, name)]
-		upstream.Measured, upstream.failingFamilies = UpstreamFailing, w.familiesOf(found.through.down)
+		upstream.Measured, upstream.failingFamilies = UpstreamFailing, uplinks.familiesOf(found.through.down)
 	}
-	w.markAtRisk()
+	uplinks.markAtRisk(w.Upstreams)
 
 	input := cmp.Or(v.allocation, &allocation{}).input
 	return w.finish(w.network, input, v.allocation).withPartial(v.partial)
@@ -703,9 +696,18 @@ func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []
 
 // verdict restores a saved verdict.
 func (r *Remembered) verdict() Verdict {
-	v := Verdict{State: r.Measured, Measured: r.Measured, Since: r.Since, Seen: r.Seen, Lossy: r.Lossy, answers: r.Local,
-		Stale: r.Measured != Unknown, measuredSince: r.Since, lastConnected: pastVerdict{r.Company, r.CompanySeen}}
-	if v.inherited = r.Service != 0 && r.Company == Up; r.Lossy {
+	v := Verdict{
+		State:        r.Measured,
+		Measured:     r.Measured,
+		Since:        r.Since,
+		Seen:         r.Seen,
+		Stale:        r.Measured != Unknown,
+		Lossy:        r.Lossy,
+		answers:      r.Local,
+		inherited:    r.Service != 0 && r.Company == Up,
+		damperMemory: damperMemory{measuredSince: r.Since, lastConnected: pastVerdict{r.Company, r.CompanySeen}},
+	}
+	if r.Lossy {
 		v.failure = gradePartial
 	}
 	return v

@@ -21,18 +21,18 @@ import (
 func (n *Network) Blind(colo string, votes []Vote) bool { return visibilityOf(n, colo, votes).blind() }
 
 func (s visibility) blind() bool {
-	return !s.reachesTarget && !s.reachesWitness && (s.lostWitness || s.otherColos >= 3)
+	reachesAny := s.reachesTarget || s.reachesWitness
+	return !reachesAny && (s.lostWitness || s.otherColos >= several)
 }
 
 // CutOff reports whether an observer is cut off from the other colos. That is the case if it is blind in at least one
 // family. It is also the case if it probes three or more other colos and reaches none, even if it reaches a witness.
 func (n *Network) CutOff(colo string, votes []Vote) bool {
-	return visibilityOf(n, colo, votes).cutOff() || inBlindFamily(n, colo, withCauses(votes)) != nil
+	isBlind := func(of []Vote) bool { return hasLostFamily(n, colo, of) }
+	return visibilityOf(n, colo, votes).cutOff() || slices.ContainsFunc(troubledFamilies(n, withCauses(votes)), isBlind)
 }
 
-func (s visibility) cutOff() bool {
-	return s.blind() || !s.reachesTarget && s.otherColos >= 3
-}
+func (s visibility) cutOff() bool { return s.blind() || (!s.reachesTarget && s.otherColos >= several) }
 
 // visibility says what an observer reaches outside its colo, according to its votes. A target counts as reached if it
 // is up and not about to fail, or if it is down but answers again.
@@ -59,10 +59,10 @@ func visibilityOf(n *Network, colo string, votes []Vote) (s visibility) {
 			colos[n.coloOf[n.targets[i].Uplink]] = true
 			s.reachesTarget = s.reachesTarget || reached
 			lastFall = util.Later(lastFall, vote.fell(endOfTime))
+		case !known && n.isWitness(vote.Target) && reached:
+			s.reachesWitness = true
 		case !known && n.isWitness(vote.Target):
-			if s.reachesWitness = s.reachesWitness || reached; !reached {
-				lostWitnesses = append(lostWitnesses, vote)
-			}
+			lostWitnesses = append(lostWitnesses, vote)
 		}
 	}
 
@@ -73,227 +73,223 @@ func visibilityOf(n *Network, colo string, votes []Vote) (s visibility) {
 	return s
 }
 
-// observersWhere reports for each observer whether its visibility satisfies a condition.
-func observersWhere(n *Network, sheets []Heard, is func(visibility) bool) map[string]bool {
-	names := map[string]bool{}
-	for _, h := range sheets {
-		names[h.Sheet.Observer] = is(visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes))
-	}
-	return names
+// observer is a node whose line is being judged by its votes on other colos.
+type observer struct {
+	*Heard
+	in   *input
+	sees visibility
+
+	wasUnreliable bool
+	isBlind       bool
+	isHeardFar    bool // this node, which judges, hears nodes outside its own colo
 }
 
-// inBlindFamily returns an observer's votes in each address family in which it is blind: it has lost the witnesses and
-// all other colos of that family.
-func inBlindFamily(n *Network, colo string, votes []Vote) []Vote {
-	return inFamilies(n, votes, func(of []Vote) bool {
-		s := visibilityOf(n, colo, of)
-		return s.otherColos > 0 && s.blind() &&
-			slices.ContainsFunc(of, func(v Vote) bool { return n.isWitness(v.Target) && !v.isClean() })
-	})
-}
-
-// inFamilies returns the votes on uplinks and witnesses in each address family that fits a condition. It returns none
-// if all votes are up.
-func inFamilies(n *Network, votes []Vote, fits func([]Vote) bool) (list []Vote) {
-	if !slices.ContainsFunc(votes, func(v Vote) bool { return v.State != VoteUp || v.Turning }) {
-		return nil
-	}
-
-	for f := range families {
-		of := util.Filter(votes, func(v Vote) bool {
-			if v.Target == queriesID {
-				return f == ipv4
-			}
-			t, known := n.Target(v.Target)
-			isIt := func(w Witness) bool { return w.ID == v.Target && familyOf(w.Addr.Addr()) == f }
-			return known && t.family() == f || slices.ContainsFunc(n.witnesses, isIt)
-		})
-		if fits(of) {
-			list = append(list, of...)
+func observersOf(in *input, before *lines) []observer {
+	list := make([]observer, len(in.Sheets))
+	for i := range in.Sheets {
+		h := &in.Sheets[i]
+		list[i] = observer{
+			Heard:         h,
+			in:            in,
+			sees:          visibilityOf(in.network, h.Sheet.Colo, h.Sheet.Votes),
+			wasUnreliable: before.unreliable[h.Sheet.Observer] != "",
 		}
 	}
 	return list
 }
 
-// addImpaired adds to names the observers that have a faulty line but are not blind. An observer is added if any of
-// these is true:
-//
-//	other nodes hear it, but it hears none of them
-//	it loses packets to all other colos, and to each witness that another node reaches without a loss
-//	it has just lost packets to all other colos, and many to one that another observer reaches without a loss
-//	of three colos, it has lost the other two and all witnesses, while one of these colos reaches the other
-//	it has been blind or added, and still loses some packets to all other colos and to its witnesses
-func addImpaired(n *Network, names map[string]bool, f *Facts) {
-	for i := range f.Sheets {
-		h := &f.Sheets[i]
-		if _, deaf := f.deafSince(h); deaf || hasLossyLine(n, h, f) || hasLostBoth(n, h, h.Sheet.Votes, f) ||
-			f.Upgraded && h.Losses != nil && losesEverywhere(n, h, f) {
-			names[h.Sheet.Observer] = true
-		}
+func blindAmong(observers []observer) map[string]bool {
+	blind := map[string]bool{}
+	for i := range observers {
+		blind[observers[i].Sheet.Observer] = observers[i].sees.blind()
 	}
+	return blind
 }
 
-// hasLossyLine reports whether an observer loses packets to all other colos, and to each witness that another node
-// reaches without a loss.
-func hasLossyLine(n *Network, h *Heard, f *Facts) bool {
-	lossy, elsewhere, clean := false, false, h.Losses == nil
-	for i := 0; i < len(h.Sheet.Votes) && !clean; i++ {
-		vote := h.Sheet.Votes[i]
-		if t, known := n.Target(vote.Target); known && n.ColoName(t.Uplink) != h.Sheet.Colo {
-			elsewhere, clean = true, vote.State == VoteUp && h.Losses.lossOf(t.ID).Minute.Failed == 0
-		} else if losesOwnWitness(n, h, vote, f) || n.isWitness(vote.Target) && f.anyVotes(vote.Target, Vote.isClean) {
-			lossy, clean = lossy || f.Now.Sub(vote.fell(f.Now)) < togetherWithin, vote.isClean()
-		}
-	}
-	return lossy && elsewhere && !clean
-}
-
-// losesEverywhere is hasLossyLine for an observer without a clean witness. It compares the observer with other colos.
-// Once its fault is proved, further loss is enough, because the proof comes and goes with each burst.
-func losesEverywhere(n *Network, h *Heard, f *Facts) (outdone bool) {
-	proved := f.Before != nil && f.Before.unreliable[h.Sheet.Observer] && len(n.colos) > 2
-	for _, vote := range h.Sheet.Votes {
-		t, known := n.Target(vote.Target)
-		loss := h.Losses.lossOf(vote.Target)
-		lost := loss.Recent.Failed
-
-		switch {
-		case n.isWitness(vote.Target) && vote.isClean() && (!proved || lost == 0 && reachesWitness(n, h.Sheet)):
-			return false
-		case !known || n.ColoName(t.Uplink) == h.Sheet.Colo:
+// findUnreliable returns the rules that fit each observer, as in the type lines.
+func findUnreliable(observers []observer, blind map[string]bool, connected bool) (map[string]string, map[observed]string) {
+	unreliable, lostFamily := map[string]string{}, map[observed]string{}
+	for _, o := range observers {
+		name, rules := o.Sheet.Observer, o.in.rules
+		o.isBlind, o.isHeardFar = blind[name], connected
+		unreliable[name] = rules.impairments.first(&o)
+		if !connected {
 			continue
-		case lost == 0 || vote.answered():
-			return false
 		}
 
-		outdone = outdone || proved && loss.Again > 0 || lost > 1 && slices.ContainsFunc(f.Sheets, func(o Heard) bool {
-			theirs, ok := o.voteOn(t.ID)
-			return ok && o.Age <= sameTrouble && o.Sheet.Colo != n.ColoName(t.Uplink) && o.Losses != nil &&
-				(theirs.answered() || theirs.isClean() && o.Losses.lossOf(t.ID).Recent.Failed == 0)
-		})
-	}
-	return outdone
-}
-
-// losesHeartbeats reports whether all other nodes have fallen silent just after packets to this node's host or colo
-// were found to get lost. That is the likely cause, so their votes stay fresh for longer. Nodes behind the same lossy
-// upstream may still be heard.
-func losesHeartbeats(n *Network, f *Facts) bool {
-	own := util.Filter(n.targets, func(t Target) bool { return n.ColoName(t.Uplink) == f.Self.Colo })
-	isHeard := func(h Heard) bool {
-		return h.Age <= f.Stale && h.Sheet.Observer != f.Self.Name && !slices.ContainsFunc(own, func(t Target) bool {
-			was := f.Before.verdictOn(n, t.Uplink)
-			return was != nil && was.Lossy && overlap(n.uplinks[t.Uplink].Upstreams, coloUpstreams(n, h.Sheet.Colo))
-		})
-	}
-	if f.Before == nil || f.Before.Alone != "" || slices.ContainsFunc(f.Sheets, isHeard) {
-		return false
-	}
-
-	works := func(t Target) bool {
-		return !slices.ContainsFunc(f.Sheets, func(h Heard) bool {
-			vote, _ := h.voteOn(t.ID)
-			return h.Age <= sameTrouble && h.Losses != nil && (vote.Silent() || h.Losses.lossOf(t.ID).Again > 0)
-		})
-	}
-	findsLoss := func(c Counted) bool { return c.isOutside() && !c.doubted && c.Vote.isLosing() }
-	showsLoss := func(s ServiceVerdict) bool {
-		if c := voteOf(s.Votes, f.Self.Name); !slices.Contains(f.Addresses[f.Self.Name], s.Addr) {
-			return (c.doubted || s.Measured == Up) && c.Doubt == "" && c.Vote.isLosing()
-		}
-		return (s.losesRequests() && !s.answers && s.failure != gradeRecovering) ||
-			slices.ContainsFunc(s.Votes, findsLoss)
-	}
-	return len(own) > 0 && !slices.ContainsFunc(own, works) || slices.ContainsFunc(f.Before.Services, showsLoss)
-}
-
-// onLossyPath reports whether the colo from loses some packets to t, about as many are lost on the way back, and none
-// to witnesses. It applies to two or three colos with one uplink each. More colos outvote a single path. Two colos
-// without witnesses cannot tell whose line it is.
-func onLossyPath(n *Network, t *Target, from string, f *Facts) bool {
-	loss := func(from string, to *Target) (share float64) {
-		for _, h := range f.Sheets {
-			if vote, _ := h.voteOn(to.ID); h.Sheet.Colo == from && h.Age <= sameTrouble && h.Losses != nil &&
-				h.Losses.lossOf(to.ID).Again > 0 && !vote.answered() &&
-				(reachesWitness(n, h.Sheet) || len(n.colos) == 2 && len(n.witnesses) == 0) {
-				share = max(share, h.Losses.lossOf(to.ID).Recent.share())
+		for _, votes := range troubledFamilies(o.in.network, o.Sheet.Votes) {
+			if rule := rules.familyImpairments.first(&observerFamily{&o, votes}); rule != "" {
+				for _, vote := range votes {
+					lostFamily[observed{name, vote.Target}] = rule
+				}
 			}
 		}
-		return share
 	}
-
-	own := n.ColoName(t.Uplink)
-	losesOnWayBack := func(b Target) bool {
-		return n.ColoName(b.Uplink) == from && b.family() == t.family() && 3*loss(own, &b) >= loss(from, t)
-	}
-	return len(n.uplinks) == len(n.colos) && len(n.colos) <= several && from != own && t.ID&serviceBit == 0 &&
-		loss(from, t) > 0 && loss(own, t) == 0 && slices.ContainsFunc(n.targets, losesOnWayBack)
+	return unreliable, lostFamily
 }
 
-// hasLostBoth applies to a network of three colos. It reports whether an observer has lost both other colos and all
-// witnesses, while one of these colos reaches the other. votes has all its votes, or those of one family.
-func hasLostBoth(n *Network, h *Heard, votes []Vote, f *Facts) bool {
+// targetElsewhere returns the target of a vote, if that is an uplink in another colo than the observer's.
+func (o *observer) targetElsewhere(vote Vote) (Target, bool) {
+	t, known := o.in.network.Target(vote.Target)
+	return t, known && o.in.network.ColoName(t.Uplink) != o.Sheet.Colo
+}
+
+// isCutOff fits an observer that reaches no other colo. When a cut ends, its old votes arrive before it has probed
+// again, and say that all others are down. A node that is alone uses the narrower test of blindness.
+func isCutOff(o *observer) bool {
+	if o.isHeardFar {
+		return o.sees.cutOff()
+	}
+	return o.isBlind
+}
+
+// isDeaf fits an observer that others hear, but that hears none of them. Its line drops all that comes in, also the
+// answers to its probes.
+func isDeaf(o *observer) bool {
+	_, deaf := o.in.deafSince(o.Heard)
+	return deaf
+}
+
+// hasLossyLine fits an observer that loses packets to all other colos, and to each witness that should answer. With a
+// bad line of its own, it would find all colos lossy.
+func hasLossyLine(o *observer) bool {
+	losesWitness, probesOthers := false, false
+	for _, vote := range o.Sheet.Votes {
+		if _, ok := o.targetElsewhere(vote); ok {
+			if vote.State == VoteUp && o.Losses.lossOf(vote.Target).Minute.Failed == 0 {
+				return false
+			}
+			probesOthers = true
+		} else if o.isTellingWitness(vote) {
+			if vote.isClean() {
+				return false
+			}
+			losesWitness = losesWitness || o.in.Now.Sub(vote.fell(o.in.Now)) < togetherWithin
+		}
+	}
+	return losesWitness && probesOthers
+}
+
+// isTellingWitness reports whether a vote is on a witness whose loss says something about the observer: another node
+// reaches it well, or it is behind the observer's own upstream.
+func (o *observer) isTellingWitness(vote Vote) bool {
+	n := o.in.network
+	return losesOwnWitness(n, o.Heard, vote) || (n.isWitness(vote.Target) && o.in.anyVotes(vote.Target, Vote.isClean))
+}
+
+// losesEverywhere fits an observer that loses packets to all other colos, and many to one that another colo reaches
+// well. Without a clean witness, only this shows that its own line is lossy. Once that is proved, further loss is
+// enough, because the proof comes and goes with each burst.
+func losesEverywhere(o *observer) (isOutdone bool) {
+	n := o.in.network
+	isProved := o.wasUnreliable && len(n.colos) > 2
+	for _, vote := range o.Sheet.Votes {
+		loss := o.Losses.lossOf(vote.Target)
+		lost := loss.Recent.Failed
+
+		if n.isWitness(vote.Target) && vote.isClean() {
+			endsProof := lost == 0 && reachesWitness(n, o.Sheet)
+			if !isProved || endsProof {
+				return false
+			}
+		}
+		t, ok := o.targetElsewhere(vote)
+		if !ok {
+			continue
+		}
+		if lost == 0 || vote.answered() {
+			return false
+		}
+
+		losesAgain := isProved && loss.Again > 0
+		isOutdone = isOutdone || losesAgain || (lost > 1 && o.in.isReachedWell(t))
+	}
+	return isOutdone
+}
+
+// isReachedWell reports whether a node in another colo has recently reached a target without a loss.
+func (in *input) isReachedWell(t Target) bool {
+	return slices.ContainsFunc(in.Sheets, func(h Heard) bool {
+		vote, ok := h.voteOn(t.ID)
+		isOutside := h.Sheet.Colo != in.network.ColoName(t.Uplink)
+		losesNothing := vote.isClean() && h.Losses.lossOf(t.ID).Recent.Failed == 0
+		return ok && h.isRecent() && isOutside && (vote.answered() || losesNothing)
+	})
+}
+
+// hasLostBothColos fits an observer in a network of three colos that has lost the other two, while one of them reaches
+// the other. Two colos are too few to call it blind, but they are not both down.
+func hasLostBothColos(o *observer) bool { return o.hasLostBoth(o.Sheet.Votes) }
+
+// hasLostBoth is hasLostBothColos for all votes of the observer, or for those of one family.
+func (o *observer) hasLostBoth(votes []Vote) bool {
+	n := o.in.network
 	if len(n.colos) != 3 {
 		return false
 	}
+	s := visibilityOf(n, o.Sheet.Colo, votes)
+	if s.otherColos != 2 || s.reachesTarget || s.reachesWitness {
+		return false
+	}
 
-	s := visibilityOf(n, h.Sheet.Colo, votes)
 	reachesThird := func(other Heard) bool {
 		isUpInThird := func(v Vote) bool {
-			t, known := n.Target(v.Target)
-			_, compared := findVote(votes, v.Target)
-			return known && (compared || len(votes) == len(h.Sheet.Votes)) && v.State == VoteUp && !v.Turning &&
-				n.ColoName(t.Uplink) != h.Sheet.Colo && n.ColoName(t.Uplink) != other.Sheet.Colo
+			t, isElsewhere := o.targetElsewhere(v)
+			_, isCompared := findVote(votes, v.Target)
+			isCompared = isCompared || len(votes) == len(o.Sheet.Votes)
+			return isElsewhere && isCompared && v.isSteadyUp() && n.ColoName(t.Uplink) != other.Sheet.Colo
 		}
-		return other.Age <= f.Stale && other.Sheet.Colo != h.Sheet.Colo &&
-			slices.ContainsFunc(other.Sheet.Votes, isUpInThird)
+		return o.in.isFresh(&other) && other.Sheet.Colo != o.Sheet.Colo && slices.ContainsFunc(other.Sheet.Votes, isUpInThird)
 	}
-	return s.otherColos == 2 && !s.reachesTarget && !s.reachesWitness && slices.ContainsFunc(f.Sheets, reachesThird)
+	return slices.ContainsFunc(o.in.Sheets, reachesThird)
 }
 
-// withoutDeadWitnesses returns the sheets without the failed votes on witnesses that say nothing about the observer. A
-// witness is dead if no node reaches it, although one that misses it reaches another colo. It is also of no use to
-// others while it loses packets within its own upstream.
-func withoutDeadWitnesses(n *Network, f *Facts) []Heard {
-	dead, lossy := map[TargetID]bool{}, map[TargetID]bool{}
-	misses := func(v Vote) bool {
-		return !v.isClean() && n.isWitness(v.Target) && v.Target != queriesID && !f.anyVotes(v.Target, Vote.isClean)
+// observerFamily is an observer with its votes on the uplinks and witnesses of one address family.
+type observerFamily struct {
+	*observer
+	votes []Vote
+}
+
+// troubledFamilies splits the votes on uplinks and witnesses by address family. It returns none if all votes are up.
+func troubledFamilies(n *Network, votes []Vote) (list [][]Vote) {
+	if util.Count(votes, Vote.isSteadyUp) == len(votes) {
+		return nil
 	}
-	for _, h := range f.Sheets {
-		for _, v := range util.Filter(h.Sheet.Votes, misses) {
-			if h.Age <= sameTrouble && losesOwnWitness(n, &h, v, f) {
-				lossy[v.Target] = true
-			} else if h.Age <= f.Stale && v.isLost() && visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes).reachesTarget {
-				dead[v.Target] = true
+
+	for f := range families {
+		list = append(list, util.Filter(votes, func(v Vote) bool {
+			if v.Target == queriesID {
+				return f == ipv4
 			}
-		}
+			t, known := n.Target(v.Target)
+			isIt := func(w Witness) bool { return w.ID == v.Target && familyOf(w.Addr.Addr()) == f }
+			return (known && t.family() == f) || slices.ContainsFunc(n.witnesses, isIt)
+		}))
 	}
-
-	if len(dead)+len(lossy) == 0 {
-		return f.Sheets
-	}
-
-	return util.Map(f.Sheets, func(h Heard) Heard {
-		h.Sheet = new(*h.Sheet)
-		h.Sheet.Votes = util.Filter(h.Sheet.Votes, func(v Vote) bool {
-			return !lossy[v.Target] && !(dead[v.Target] && v.isLost()) || losesOwnWitness(n, &h, v, f)
-		})
-		return h
-	})
+	return list
 }
 
-// losesOwnWitness reports whether v is a vote on a witness behind the observer's upstream that answers only at times.
-func losesOwnWitness(n *Network, h *Heard, v Vote, f *Facts) bool {
-	return f.Upgraded && h.Losses != nil && slices.ContainsFunc(n.witnesses, func(w Witness) bool {
-		return w.ID == v.Target && slices.Contains(coloUpstreams(n, h.Sheet.Colo), w.Upstream) &&
-			(v.isLosing() || h.Losses.lossOf(w.ID).Again > 0)
-	})
+// isBlindInFamily fits an observer that has lost the witnesses and all other colos of one family. A node with broken
+// IPv6 would vote every IPv6 address down.
+func isBlindInFamily(o *observerFamily) bool {
+	return hasLostFamily(o.in.network, o.Sheet.Colo, o.votes)
 }
 
-// anyVotes reports whether any fresh vote on a target satisfies a condition.
-func (f *Facts) anyVotes(id TargetID, is func(Vote) bool) bool {
-	return slices.ContainsFunc(f.Sheets, func(h Heard) bool {
-		vote, ok := h.voteOn(id)
-		return ok && h.Age <= f.Stale && is(vote)
+func hasLostFamily(n *Network, colo string, votes []Vote) bool {
+	s := visibilityOf(n, colo, votes)
+	missesWitness := func(v Vote) bool { return n.isWitness(v.Target) && !v.isClean() }
+	return s.otherColos > 0 && s.blind() && slices.ContainsFunc(votes, missesWitness)
+}
+
+// hasLostBothInFamily is hasLostBothColos for a colo that loses one address family, and has no witness.
+func hasLostBothInFamily(o *observerFamily) bool { return o.hasLostBoth(o.votes) }
+
+// reachesWitness reports whether s has a clean vote on a witness. Such a vote shows that the observer's line loses no
+// packets. With more than two colos, a witness behind the observer's own upstream does not count, because the loss may
+// be at the border of that upstream.
+func reachesWitness(n *Network, s *Sheet) bool {
+	return slices.ContainsFunc(n.witnesses, func(w Witness) bool {
+		vote, ok := findVote(s.Votes, w.ID)
+		return ok && vote.isClean() && (len(n.colos) == 2 || !slices.Contains(coloUpstreams(n, s.Colo), w.Upstream))
 	})
 }

@@ -1,0 +1,316 @@
+package steering
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// The second stage decides which votes count. It sorts the votes by target, lets the rules in judge_doubts.go find
+// those that their observers may have caused, and sets them aside.
+
+// ballot is the result of the second stage.
+type ballot struct {
+	onUplinks []targetVotes // by position in Network.targets
+	services  []serviceVotes
+	strangers int // number of votes on unknown targets
+
+	kept    []TargetID // services that keep their previous verdict, see findKept
+	basis   basis
+	defects defects
+}
+
+// targetVotes are the votes on one target.
+type targetVotes struct {
+	target   *Target
+	all      []Counted // fresh or not, sorted by observer
+	used     []Counted // those that count
+	leftOut  int       // how many were set aside because of their observers
+	outside  bool      // used has the votes from outside the target's colo
+	isByNode bool      // see isCountedByNode
+}
+
+// serviceVotes is a service that needs a verdict of its own.
+type serviceVotes struct {
+	service *Service
+	before  *Verdict       // its previous verdict, or that on the check which it replaces; may be nil
+	votes   [1]targetVotes // zero if it keeps its verdict
+	isKept  bool
+}
+
+func weighVotes(in *input, l *lines) *ballot {
+	b := &ballot{defects: in.recentDefects()}
+	b.basis, b.kept = findKept(in, l)
+	box := ballotBox{input: in, lines: l, votes: map[TargetID][]Counted{}}
+	b.strangers = box.collect(b)
+
+	n := in.network
+	b.onUplinks = make([]targetVotes, len(n.targets))
+	for i := range n.targets {
+		t := &n.targets[i]
+		b.onUplinks[i] = box.weigh(t, in.Before.verdictOn(n, t.Uplink), b.defects)
+	}
+
+	inherited := in.inheritedVerdicts()
+	notable := box.notableServices(b.kept, inherited)
+	b.services = make([]serviceVotes, len(notable))
+	for i, s := range notable {
+		own := &b.services[i]
+		own.service, own.isKept = s, b.keeps(s.ID)
+		if own.isKept {
+			continue
+		}
+
+		if in.index.roster.inBulletins(s) {
+			box.addImplied(s.ID)
+		}
+		own.before = cmp.Or(in.Before.OfService(s.ID), inherited[s.ID])
+		own.votes[0] = box.weigh(&s.Target, own.before, b.defects)
+	}
+	return b
+}
+
+// on returns the votes on the targets of an uplink.
+func (b *ballot) on(n *Network, u UplinkIndex) []targetVotes {
+	targets := targetsOf(n, u)
+	if len(targets) == 0 {
+		return nil
+	}
+	return b.onUplinks[n.byID[targets[0].ID]:][:len(targets)]
+}
+
+// keeps reports whether the earlier verdict on a service stays, so that its votes need not be counted.
+func (b *ballot) keeps(id TargetID) bool {
+	_, found := slices.BinarySearch(b.kept, id)
+	return found
+}
+
+// ballotBox sorts the votes of all observers by target.
+type ballotBox struct {
+	*input
+	lines *lines
+	votes map[TargetID][]Counted
+}
+
+// collect adds the votes that sheets and bulletins list. It omits those on witnesses, and on services of zones that
+// this node does not serve. It returns the number of votes on other unknown targets.
+func (box *ballotBox) collect(b *ballot) (strangers int) {
+	n, roster := box.network, box.index.roster
+	for i := range box.Sheets {
+		h := &box.Sheets[i]
+		for _, vote := range h.Sheet.Votes {
+			_, isUplink := n.byID[vote.Target]
+			if isUplink || roster.find(vote.Target) != nil {
+				box.add(h, vote)
+			} else if vote.Target&serviceBit == 0 && !n.isWitness(vote.Target) {
+				strangers++
+			}
+		}
+
+		if h.Bulletin == nil {
+			continue
+		}
+		for _, vote := range h.Bulletin.Votes {
+			if !b.keeps(vote.Target) && roster.find(vote.Target) != nil {
+				box.add(h, vote)
+			}
+		}
+	}
+	return strangers
+}
+
+// add adds a vote, unless the observer has already voted on the target. That can happen while the vote on a service
+// moves between the sheet and the bulletin. For NoVote, add only creates an entry for the target.
+func (box *ballotBox) add(h *Heard, vote Vote) {
+	list, name := box.votes[vote.Target], h.Sheet.Observer
+	again := vote.Target&serviceBit != 0 && voteOf(list, name).Observer != ""
+
+	if vote.State != NoVote && !again {
+		impairment := box.lines.impairment(name, vote.Target)
+		list = append(list, Counted{
+			Observer: name,
+			Colo:     h.Sheet.Colo,
+			Vote:     vote,
+			Age:      h.Age,
+			Fresh:    box.isFresh(h),
+			Blind:    impairment != "",
+			SetAside: impairment,
+		})
+	}
+	box.votes[vote.Target] = list
+}
+
+// echoTime is how long an observer has to add its own vote after another votes lossy or down. It applies to observers
+// whose bucket does not have the same services as this node's. Until then, they count as voting up.
+const echoTime = 500 * time.Millisecond
+
+// addImplied adds the up votes on a service that bulletins imply. A bulletin lists only exceptions. So if an observer
+// probes the service's bucket and does not list the service, it may count as voting up:
+//
+//	the observer's bucket    the service has                     the observer votes up
+//	has the same services    a down vote younger than Stale      while its heartbeats are on time
+//	has the same services    no such vote                         while its sheet is fresh
+//	has other services       a non-up vote within echoTime       while its heartbeats are on time
+//	has other services       no such vote                         never
+//
+// Heartbeats matter because an observer may run on the server that has failed.
+func (box *ballotBox) addImplied(id TargetID) {
+	fellWithin := func(d time.Duration, least VoteState) bool {
+		return slices.ContainsFunc(box.votes[id], func(c Counted) bool {
+			return c.Vote.State >= least && box.Now.Sub(c.Vote.Since).Abs() < d
+		})
+	}
+	limit, awaitsEcho := box.Stale, fellWithin(echoTime, VoteLossy)
+	if fellWithin(box.Stale, VoteDown) || awaitsEcho {
+		limit /= 2
+	}
+
+	for i := range box.Sheets {
+		h := &box.Sheets[i]
+		probesBucket := h.Age <= limit && h.Bulletin != nil && h.Bulletin.Buckets[id.Bucket()].Probed
+		mayHaveService := awaitsEcho || box.index.roster.sharedBy(h, id.Bucket())
+		if probesBucket && mayHaveService && !h.Bulletin.lists(id) {
+			box.add(h, Vote{Target: id})
+		}
+	}
+}
+
+// fewServices is a threshold. With at most this many services, every service gets its own verdict.
+const fewServices = 100
+
+// notableServices returns the services that need a verdict of their own, sorted by ID. If there are few services, it
+// returns all. Otherwise it returns those that a sheet or bulletin lists, that are drained, or that had trouble
+// recently.
+func (box *ballotBox) notableServices(kept []TargetID, inherited map[TargetID]*Verdict) (list []*Service) {
+	r := box.index.roster
+	if len(r.services) <= fewServices {
+		for i := range r.services {
+			list = append(list, &r.services[i])
+		}
+		return list
+	}
+
+	ids := slices.AppendSeq(slices.Clone(kept), maps.Keys(box.votes))
+	ids = slices.AppendSeq(ids, maps.Keys(inherited))
+	for i := range r.inSheets {
+		ids = append(ids, r.inSheets[i].ID)
+	}
+
+	places := slices.Collect(maps.Keys(box.drainedAddresses()))
+	for _, addr := range box.Addresses[box.Self.Name] {
+		if box.lines.trust[box.Self.Name][familyOf(addr)].unplugged {
+			places = append(places, endpoint{addr: addr})
+		}
+	}
+	for _, e := range places {
+		for _, s := range r.with(e) {
+			ids = append(ids, s.ID)
+		}
+	}
+
+	for i := range box.Before.listedServices() {
+		if s := &box.Before.Services[i]; s.isTroubled() || len(s.changes) > 0 || !s.undrained.IsZero() {
+			ids = append(ids, s.ID)
+		}
+	}
+
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if s := r.find(id); s != nil {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// weigh applies the rules to the votes on a target. before is the previous verdict, and may be nil.
+func (box *ballotBox) weigh(t *Target, before *Verdict, known defects) targetVotes {
+	votes := box.votes[t.ID]
+	slices.SortFunc(votes, func(a, b Counted) int { return cmp.Compare(a.Observer, b.Observer) })
+	h := hearing{input: box.input, lines: box.lines, defects: known, target: t, votes: votes}
+	if before != nil {
+		h.before = before.Votes
+	}
+
+	isByNode := box.isCountedByNode(t, votes)
+	if isByNode {
+		h.doubtSingleAddress()
+	}
+	h.explain()
+
+	sorted := h.setAside()
+	sorted.isByNode = isByNode
+	return sorted
+}
+
+// isCountedByNode reports whether the votes on a target are counted by node, and not by provider group. This applies to
+// an address outside all colos. It also applies to a service that is steered by address if no voter is in a colo,
+// because then there are no provider groups.
+func (in *input) isCountedByNode(t *Target, votes []Counted) bool {
+	if t.Uplink == NoUplink {
+		return true
+	}
+	if t.ID&serviceBit == 0 || slices.ContainsFunc(votes, func(c Counted) bool { return c.Colo != "" }) {
+		return false
+	}
+
+	s := in.index.roster.find(t.ID)
+	return s != nil && s.byAddress
+}
+
+// setAside returns the votes that count: the fresh votes from outside the target's colo or, if there are none, the
+// fresh votes from inside. Each vote that a rule sets aside keeps the name of that rule.
+//
+//	fresh vote                                                                   counts
+//	from another colo that uses an upstream with a bad border                    no
+//	shown to be the fault of its observer                                        no
+//	doubted, while another fresh vote is not                                     no
+//	bad, by a blind observer, while an observer that is not blind votes          no
+//	bad, by a blind observer, on an address outside colos                        no
+//	bad, by a blind observer outside the colo, while this node is connected      no
+//	any other                                                                    yes
+func (h *hearing) setAside() targetVotes {
+	anySees := slices.ContainsFunc(h.votes, func(c Counted) bool { return c.Fresh && !c.Blind })
+	anyTrusted := slices.ContainsFunc(h.votes, func(c Counted) bool { return c.Fresh && !c.doubted })
+	colo := h.network.ColoName(h.target.Uplink)
+
+	var inside, outside targetVotes
+	for i := range h.votes {
+		c := &h.votes[i]
+		isOutside := colo == "" || c.Colo != colo
+		side := &inside
+		if isOutside {
+			side = &outside
+		}
+
+		isRefuted := c.explained || (c.doubted && anyTrusted)
+		ignoresBlind := anySees || h.target.Uplink == NoUplink || (isOutside && h.lines.isConnected())
+		switch {
+		case !c.Fresh:
+			c.SetAside = ""
+		case isOutside && h.lines.isBehindBadBorder(h.network, c.Colo, h.target):
+			c.SetAside = badBorder
+		case isRefuted, c.Blind && c.isBad() && ignoresBlind:
+			side.leftOut++
+		default:
+			c.SetAside = ""
+			side.used = append(side.used, *c)
+		}
+	}
+
+	found := targetVotes{target: h.target, all: h.votes, used: outside.used, leftOut: outside.leftOut, outside: true}
+	if len(outside.used) == 0 {
+		found.used, found.outside = inside.used, false
+		found.leftOut += inside.leftOut
+	}
+	return found
+}
+
+// voteOf returns the vote of an observer, or the zero value.
+func voteOf(votes []Counted, observer string) Counted {
+	if at := slices.IndexFunc(votes, func(c Counted) bool { return c.Observer == observer }); at >= 0 {
+		return votes[at]
+	}
+	return Counted{}
+}

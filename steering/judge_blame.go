@@ -1,0 +1,16 @@
+package steering
+
+// The fifth stage names the cause of an outage: an upstream (judge_upstreams.go), or a hoster (judge_hosters.go).
+
+// blame is the result of the fifth stage, and what it remembers.
+type blame struct {
+	upstreams     []UpstreamVerdict
+	hosters       []HosterVerdict
+	addressCounts *addressCounts
+}
+
+func findBlame(in *input, d damped) blame {
+	b := blame{upstreams: uplinkSet{in.network, d.uplinks}.judgeUpstreams(&in.Facts)}
+	b.hosters, b.addressCounts = judgeHosters(in, d.services)
+	return b
+}

@@ -1,0 +1,472 @@
+package steering
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"leeward/internal/util"
+)
+
+// This file has the rules that find votes which their own observers may have caused. A doubted vote counts only if all
+// fresh votes on its target are doubted. An explained vote never counts.
+
+// voteRules return a vote with what they have found. The second result says whether the rule fits.
+type voteRules []rule[func(*hearing, Counted) (Counted, bool)]
+
+// hearing weighs the votes on one target.
+type hearing struct {
+	*input
+	lines   *lines
+	defects defects
+
+	target *Target
+	host   string    // the node that runs on the target; "": none, or the target is not a single address
+	votes  []Counted // sorted by observer
+	before []Counted // of the previous verdict, also on the other targets of an uplink
+}
+
+// old returns the previous vote of the same observer, or the zero value.
+func (h *hearing) old(c Counted) Counted {
+	for i := range h.before {
+		if old := &h.before[i]; old.Observer == c.Observer && old.Vote.Target == c.Vote.Target {
+			return *old
+		}
+	}
+	return Counted{}
+}
+
+func (h *hearing) ageOf(c Counted) time.Duration { return h.Now.Sub(c.Vote.Since) }
+
+// try applies a rule to one vote, and notes its name if it raises the doubt.
+func (h *hearing) try(r rule[func(*hearing, Counted) (Counted, bool)], c *Counted) bool {
+	next, fits := r.apply(h, *c)
+	if !fits {
+		return false
+	}
+	if next.doubted && !c.doubted {
+		next.SetAside = r.name
+	}
+	*c = next
+	return true
+}
+
+func (h *hearing) applyAll(list voteRules, c *Counted) {
+	for _, r := range list {
+		h.try(r, c)
+	}
+}
+
+func (h *hearing) applyFirst(list voteRules, c *Counted) {
+	for _, r := range list {
+		if h.try(r, c) {
+			return
+		}
+	}
+}
+
+// doubtSingleAddress applies the rules for a target whose votes are counted by node.
+func (h *hearing) doubtSingleAddress() {
+	h.host = h.nodeAt(h.target.Addr)
+	for i := range h.votes {
+		c := &h.votes[i]
+		c.fromItself = slices.Contains(h.Addresses[c.Observer], h.target.Addr)
+		c.fromElsewhere = h.host != "" && !c.fromItself
+		c.Blind = c.Blind && h.target.Uplink != NoUplink // outside colos, doubtBadLine decides
+		h.applyAll(h.rules.doubts, c)
+	}
+
+	if c := h.loneSilence(); c != nil {
+		c.wasLossy = c.Vote.State == VoteLossy || (h.ageOf(*c) < sameTrouble && h.old(*c).wasLossy)
+		h.applyAll(h.rules.loneSilence, c)
+	}
+}
+
+// explain applies the rules for all targets.
+func (h *hearing) explain() {
+	for i := range h.votes {
+		c := &h.votes[i]
+		h.applyFirst(h.rules.explanations, c)
+		if c.doubted {
+			c.doubtedAt = h.Now
+		} else {
+			h.applyFirst(h.rules.aftermath, c)
+		}
+	}
+}
+
+// doubtBadLine doubts the silence that an observer with a bad line finds, because such a node misses healthy servers.
+// A lossy line is the smaller fault, though, if the server's own node has lost all its witnesses.
+func doubtBadLine(h *hearing, c Counted) (Counted, bool) {
+	own, server := h.lines.of(c.Observer, h.target), h.lines.of(h.host, h.target)
+	serverIsCutOff := server.blind && server.witnessed && !server.losing
+	isConfirmed := c.Vote.State == VoteDown && own.losing && serverIsCutOff
+	if c.fromItself || !own.doubts(c.Vote) || isConfirmed {
+		return c, false
+	}
+
+	c.doubted = true
+	if h.target.Uplink == NoUplink {
+		c.Blind = own.blind
+	}
+	return c, true
+}
+
+// doubtRefutedPath remembers that a silence is the fault of one path, because all other nodes, and at least two, have
+// reached the address meanwhile. Otherwise a second bad path, or the loss of a node, would make a majority of it.
+func doubtRefutedPath(h *hearing, c Counted) (Counted, bool) {
+	before := h.Before.OfService(h.target.ID)
+	isOut := before != nil && before.Measured > Up
+	if !c.isBad() || !c.Vote.unanswered() || isOut {
+		return c, false
+	}
+
+	c.refuted = h.old(c).refuted
+	hasJustWorsened := c.refuted == VoteLossy && h.ageOf(c) < afterReconnect
+	switch {
+	case h.allOthersReach(c):
+		c.refuted = min(cmp.Or(c.refuted, VoteDown), c.Vote.State)
+	case c.refuted == c.Vote.State || hasJustWorsened:
+		c.doubted = true
+	default:
+		c.refuted = VoteUp
+	}
+	return c, true
+}
+
+// allOthersReach reports whether all other observers, and at least two, have reached the target after the time by which
+// they would show the same failure.
+func (h *hearing) allOthersReach(c Counted) bool {
+	wait := h.network.intervalOf(h.target.Check)
+	if c.Vote.isLosing() {
+		wait *= ProbesToMend / 2
+	}
+
+	fresh := util.Count(h.votes, func(o Counted) bool { return o.Fresh })
+	reach := util.Count(h.votes, func(o Counted) bool { return o.Fresh && o.reachedAfter(c.Vote.Since.Add(wait), h.Now) })
+	return c.Fresh && reach > 1 && reach == fresh-1
+}
+
+// loneSilence returns the vote that finds the target silent or lossy, if no other vote finds a failure. Otherwise it
+// returns nil.
+func (h *hearing) loneSilence() *Counted {
+	at := slices.IndexFunc(h.votes, h.findsFailure)
+	if at < 0 || util.Count(h.votes, h.findsFailure) > 1 {
+		return nil
+	}
+	if c := &h.votes[at]; c.isBad() && !c.Vote.answered() {
+		return c
+	}
+	return nil
+}
+
+// findsFailure reports whether a vote is evidence of a failure, or of its beginning. The node on the target also
+// counts a report of loss whose heartbeats have stopped, because the same loss swallows these.
+func (h *hearing) findsFailure(c Counted) bool {
+	if c.doubted || c.Vote.isSteadyUp() {
+		return false
+	}
+
+	_, isDefect := h.defects[defect{c.Observer, c.Vote.Detail}]
+	endsDefect := c.Vote.worksAgain() && h.old(c).explained
+	if isDefect || endsDefect || c.Vote.Cause == CauseRateLimit {
+		return false
+	}
+
+	isSwallowed := c.Age <= sameTrouble && c.Vote.isLosing() && h.Self.Name == h.host
+	return c.Fresh || isSwallowed
+}
+
+// isOutvoted reports whether the observer has lost another host at the same time, which a third node reaches.
+func (h *hearing) isOutvoted(c Counted) bool {
+	lag := h.lines.of(c.Observer, h.target).outvoted[c.Vote.State].Sub(c.Vote.Since)
+	return lag.Abs() < afterReconnect || (lag > 0 && h.old(c).doubted)
+}
+
+// doubtOutvoted doubts a silence if the observer is shown to be wrong about another host. Few nodes have IPv6, so its
+// vote on such an address may otherwise be the only one from outside.
+func doubtOutvoted(h *hearing, c Counted) (Counted, bool) {
+	wasDownBefore := h.Before.OfService(h.target.ID).DownBefore(c.Vote.Since.Add(-sameTrouble))
+	hasFewVoters := util.Count(h.votes, func(o Counted) bool { return !o.Vote.answered() }) <= 2
+	c.doubted = h.isOutvoted(c) && c.isOutside() && !wasDownBefore && hasFewVoters
+	return c, c.doubted
+}
+
+// wayBack is what the node on the target finds at the host of an observer.
+type wayBack struct {
+	Vote
+	fails bool  // it has a bad vote; otherwise Vote is zero
+	line  trust // of the node on the target
+}
+
+func (h *hearing) wayBackOf(c Counted) wayBack {
+	vote, fails := h.lines.of(c.Observer, h.target).accusers[h.host]
+	return wayBack{vote, fails, h.lines.of(h.host, h.target)}
+}
+
+// doubtMutualLoss doubts a silence if the node on the target misses the observer's host, too. Loss between two servers
+// may be on either line, and each node would otherwise take the other out.
+func doubtMutualLoss(h *hearing, c Counted) (Counted, bool) {
+	back := h.wayBackOf(c)
+	if !back.fails || back.line.doubtful || !h.isSameTrouble(c, back) {
+		return c, false
+	}
+
+	// Complete silence in both directions may as well be two closed ports.
+	areBothDead := c.Vote.isDead(h.Now) && back.isDead(h.Now)
+	pointsToLine := c.wasLossy || h.isOutvoted(c) || h.lines.hasJustJoined()
+	if areBothDead && !pointsToLine {
+		return c, false
+	}
+
+	c.doubted, c.explained = true, c.Vote.isLosing()
+	c.Doubt = fmt.Sprintf("packets are lost between nodes %s and %s", min(c.Observer, h.host), max(c.Observer, h.host))
+	return c, true
+}
+
+// isSameTrouble reports whether a silence and the failure on the way back may have one cause.
+func (h *hearing) isSameTrouble(c Counted, back wayBack) bool {
+	if c.Vote.Cause == CauseSlow || h.failedAtDifferentTimes(c, back) {
+		return false
+	}
+
+	// A loss may hide behind a wrong answer or a recovery. Complete silence cannot.
+	switch {
+	case c.wasLossy:
+		return true
+	case back.worksAgain():
+		return h.lines.hasJustJoined() || h.old(c).doubted
+	default:
+		return !back.answered()
+	}
+}
+
+// failedAtDifferentTimes reports whether the two failures are far apart, and their times can be compared. They cannot
+// after a cut, or if the way back ends in a wrong answer while its line is good.
+func (h *hearing) failedAtDifferentTimes(c Counted, back wayBack) bool {
+	areComparable := !h.lines.hasJustJoined()
+	if back.answered() {
+		areComparable = !back.line.clean
+	}
+	return c.Vote.Silent() && areComparable && back.fell(h.Now).Sub(c.Vote.fell(h.Now)).Abs() > sameTrouble
+}
+
+// keepMutualLoss keeps the doubt about a lossy vote while the way back cannot be seen. The loss also swallows the other
+// node's heartbeats, and during an edit that node may lack the check.
+func keepMutualLoss(h *hearing, c Counted) (Counted, bool) {
+	old := h.old(c)
+	if !c.Vote.isLosing() || old.Doubt == "" || !h.heard(h.host, sameTrouble) {
+		return c, false
+	}
+
+	back := h.wayBackOf(c)
+	seemsGood := !back.fails && !back.line.doubtful && len(h.lines.unread) == 0
+	lacksCheck := seemsGood && h.checksDiffer(h.index.roster, h.target.ID)
+	isUnheard := back.line.deaf || !h.heard(h.host, h.Stale/2)
+	if !lacksCheck && !isUnheard {
+		return c, false
+	}
+
+	c.doubted, c.explained = true, true
+	c.Doubt = old.Doubt
+	return c, true
+}
+
+// doubtRecovery keeps the doubt about a vote whose probes pass again. The observer's line has returned, and the vote
+// only waits out its recovery delay.
+func doubtRecovery(h *hearing, c Counted) (Counted, bool) {
+	if !c.Vote.worksAgain() {
+		return c, false
+	}
+
+	old := h.old(c)
+	c.doubted, c.explained = true, old.explained || old.Blind
+	return c, old.doubted
+}
+
+// defect is a wrong answer that only one observer gets.
+type defect struct{ observer, detail string }
+
+// defects says when each defect last counted as the observer's own fault. The second stage remembers them.
+type defects map[defect]time.Time
+
+func (in *input) recentDefects() defects {
+	recent := defects{}
+	if in.Before != nil {
+		maps.Copy(recent, in.Before.defects)
+	}
+	maps.DeleteFunc(recent, func(_ defect, at time.Time) bool { return in.Now.Sub(at).Abs() > sameTrouble })
+	return recent
+}
+
+// doubtWrongAnswer doubts a rate limit, a bad certificate, or an answer that the observer gets from all hosts, if no
+// other node gets it. A node with an old CA would take every server out. It fits every wrong answer, so that no later
+// rule blames a path for it.
+//
+// A node that reaches the address proves the defect. The proof holds while the answer stays the same.
+func doubtWrongAnswer(h *hearing, c Counted) (Counted, bool) {
+	if !c.Vote.answered() || !c.isBad() {
+		return c, false
+	}
+
+	answer, key := c.Vote.failure(), defect{c.Observer, c.Vote.Detail}
+	if util.Count(h.votes, func(o Counted) bool { return o.Fresh && o.Vote.failure() == answer }) > 1 {
+		delete(h.defects, key)
+		return c, true
+	}
+	_, wasProved := h.defects[key]
+	if !c.Fresh || !h.mayBeDefect(c, wasProved) {
+		return c, true
+	}
+
+	isProved := wasProved || h.anyGetsPages(answer.Cause)
+	if isProved {
+		h.defects[key] = h.Now
+	}
+	c.doubted, c.explained = true, isProved || h.awaitsProof(c)
+	c.Doubt = fmt.Sprintf("only node %s gets %q", c.Observer, answer.Detail)
+	return c, true
+}
+
+func (h *hearing) mayBeDefect(c Counted, wasProved bool) bool {
+	isTypical := c.Vote.Cause == CauseRateLimit || c.Vote.Cause == CauseCertificate
+	isBlocked := wasProved && c.Vote.Status == http.StatusForbidden
+	return isTypical || isBlocked || c.Vote.failure() == h.lines.of(c.Observer, h.target).defect
+}
+
+// anyGetsPages reports whether a node reaches the target. Against a rate limit, one that loses some packets will do.
+func (h *hearing) anyGetsPages(cause Cause) bool {
+	worst := VoteUp
+	if cause == CauseRateLimit && h.target.Uplink == NoUplink {
+		worst = VoteLossy
+	}
+	return slices.ContainsFunc(h.votes, func(c Counted) bool { return c.Fresh && c.Vote.State <= worst && !c.Vote.answered() })
+}
+
+// awaitsProof reports whether the only vote on an address should wait for others: until this node has its own first
+// result, and for a minute after an edit or for a rate limit.
+func (h *hearing) awaitsProof(c Counted) bool {
+	if h.target.Uplink != NoUplink || len(h.votes) > 1 || !h.lines.isConnected() {
+		return false
+	}
+
+	before := h.Before.OfService(h.target.ID)
+	if h.isPending(h.target.ID) && (before == nil || before.Measured <= Up) {
+		return true
+	}
+	isEdited := before != nil && h.Now.Sub(before.newVoters) < togetherWithin
+	return (isEdited || c.Vote.Cause == CauseRateLimit) && h.ageOf(c) < togetherWithin
+}
+
+// explainCut sets aside the silence that the only other colo finds at this node's colo, if this node misses that colo,
+// too. When a cut between two colos begins or ends, each would otherwise take its own colo out.
+func explainCut(h *hearing, c Counted) (Counted, bool) {
+	n, t := h.network, h.target
+	isFromOtherColo := len(n.colos) == 2 && n.ColoName(t.Uplink) == h.Self.Colo && c.Colo != h.Self.Colo
+	if !isFromOtherColo || !c.Vote.Silent() || h.Before == nil {
+		return c, false
+	}
+	at := slices.IndexFunc(h.Sheets, func(own Heard) bool { return own.Sheet.Observer == h.Self.Name })
+	if at < 0 {
+		return c, false
+	}
+
+	// With witnesses, the beginning needs no rule: they show which colo is cut off.
+	hasJustFallen := c.Vote.State == VoteDown && h.ageOf(c) < h.Stale && !h.Before.IsDown(n, t.ID)
+	begins := len(n.witnesses) == 0 && hasJustFallen
+	ends := h.lines.hasJustJoined() || (h.old(c).explained && h.Now.Sub(h.lines.reconnected) < sameTrouble)
+
+	own := &h.Sheets[at]
+	showsCut := func(vote Vote) bool {
+		there, known := n.Target(vote.Target)
+		beginsToFail := !c.Vote.isDead(h.Now) && own.Losses.lossOf(vote.Target).Recent.Failed > 0
+		fails := known && n.ColoName(there.Uplink) == c.Colo && (vote.isLost() || beginsToFail)
+
+		fellNow := begins && h.Now.Sub(vote.fell(h.Now)) < h.Stale
+		fellInCut := ends && vote.fell(h.Now).Before(h.lines.reconnected)
+		return fails && (fellNow || fellInCut)
+	}
+	c.doubted, c.explained = true, true
+	return c, slices.ContainsFunc(own.Sheet.Votes, showsCut)
+}
+
+// explainLossyPath sets aside the loss between two colos that lose about as many packets to each other, and none to
+// witnesses. Two or three colos cannot outvote one bad path. Without witnesses, the vote counts, and only gets a note.
+func explainLossyPath(h *hearing, c Counted) (Counted, bool) {
+	n, t := h.network, h.target
+	own := n.ColoName(t.Uplink)
+	isSmall := len(n.uplinks) == len(n.colos) && len(n.colos) <= several
+	if !isSmall || t.ID&serviceBit != 0 || c.Colo == own {
+		return c, false
+	}
+
+	there := h.pathLoss(c.Colo, t)
+	losesOnWayBack := func(back Target) bool {
+		return n.ColoName(back.Uplink) == c.Colo && back.family() == t.family() && 3*h.pathLoss(own, &back) >= there
+	}
+	if there == 0 || h.pathLoss(own, t) > 0 || !slices.ContainsFunc(n.targets, losesOnWayBack) {
+		return c, false
+	}
+
+	isProved := len(n.witnesses) > 0
+	c.doubted, c.explained = isProved, isProved
+	c.Doubt = "packets are lost between the two colos"
+	return c, true
+}
+
+// pathLoss returns the highest share of tries to a target that a node in a colo loses again and again. The node must
+// reach a witness, unless there are only two colos and no witnesses.
+func (h *hearing) pathLoss(from string, to *Target) (share float64) {
+	n := h.network
+	needsNoWitness := len(n.colos) == 2 && len(n.witnesses) == 0
+	for i := range h.Sheets {
+		o := &h.Sheets[i]
+		if o.Sheet.Colo != from || !o.isRecent() {
+			continue
+		}
+
+		vote, _ := o.voteOn(to.ID)
+		loss := o.Losses.lossOf(to.ID)
+		if loss.Again > 0 && !vote.answered() && (needsNoWitness || reachesWitness(n, o.Sheet)) {
+			share = max(share, loss.Recent.share())
+		}
+	}
+	return share
+}
+
+// proveBadLine turns a doubt into a proof, so that the vote does not count even if it is the only one. The proof is a
+// witness that fails in the same way or, for this node's own vote, a node that is heard and has not complained.
+func proveBadLine(h *hearing, c Counted) (Counted, bool) {
+	if !c.doubted || c.explained {
+		return c, false
+	}
+
+	line, old := h.lines.of(c.Observer, h.target), h.old(c)
+	fellInBurst := line.losing && h.ageOf(c) < afterReconnect
+	outlastsFault := line.mends && (old.Blind || old.explained)
+	fitsLine := c.Vote.State == VoteLossy || fellInBurst || outlastsFault
+
+	isUnconfirmed := c.Observer == h.Self.Name && h.lines.lacksVotes(h.votes)
+	c.explained = (fitsLine && line.witnessed) || isUnconfirmed
+	return c, true
+}
+
+// keepDoubt lets a doubt last a moment longer. The evidence of a lossy line comes and goes, and when a line returns,
+// the votes rise one by one.
+func keepDoubt(h *hearing, c Counted) (Counted, bool) {
+	if !c.Vote.Silent() {
+		return c, false
+	}
+
+	old := h.old(c)
+	since := h.Now.Sub(old.doubtedAt).Abs()
+	staysLossy := c.Vote.isLosing() && since < time.Second
+	staysDown := h.Now.Sub(c.Vote.fell(h.Now)) > h.Stale && since < tieDelay
+
+	c.doubted, c.explained = true, old.explained
+	c.Doubt, c.doubtedAt = old.Doubt, old.doubtedAt
+	return c, !old.Blind && (staysLossy || staysDown)
+}

@@ -1,0 +1,168 @@
+package steering
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// This file keeps verdicts steady during an edit of check=, while some nodes still have the old check.
+
+// inheritedVerdicts returns the previous verdicts for new services that replace others. An edit of check= creates new
+// services, but the servers stay the same. So a new service starts with the worst verdict on those that it replaces.
+func (in *input) inheritedVerdicts() map[TargetID]*Verdict {
+	roster := in.index.roster
+	if in.Before == nil || in.Before.index.roster == roster {
+		return nil
+	}
+
+	gone := map[endpoint]*Verdict{}
+	for i := range in.Before.Services {
+		s := &in.Before.Services[i]
+		other := gone[s.endpoint()]
+		isWorst := other == nil || other.Measured < s.Measured
+		if isWorst && roster.find(s.ID) == nil {
+			gone[s.endpoint()] = s.inheritance(in.Now)
+		}
+	}
+
+	heirs := map[TargetID]*Verdict{}
+	for e, verdict := range gone {
+		for _, s := range roster.with(e) {
+			if s.byAddress && in.Before.OfService(s.ID) == nil {
+				heirs[s.ID] = verdict
+			}
+		}
+	}
+	return heirs
+}
+
+// inheritance returns the part of a verdict that a new check gets.
+func (s *ServiceVerdict) inheritance(now time.Time) *Verdict {
+	return &Verdict{
+		State:        s.State,
+		Measured:     s.Measured,
+		Since:        s.Since,
+		Seen:         s.Seen,
+		Lossy:        s.Lossy,
+		answers:      s.answers,
+		failure:      s.failure,
+		damperMemory: damperMemory{measuredSince: s.measuredSince, lastConnected: s.lastConnected},
+		inherited:    true,
+		former:       s.ID,
+		newVoters:    now,
+	}
+}
+
+// NamePort adds the address and port to vote, which is this node's own. It does so if the port is closed or silent, and
+// another node does not have the same checks. That node then counts the vote for all its checks of the port. Without
+// such votes, a node that runs on the server itself would never notice a firewall.
+//
+// NamePort uses the fields Self, Before, Sheets and Stale of f.
+func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
+	vote = vote.withCause()
+	portFails := vote.State != VoteUp && (vote.unanswered() || vote.Cause == CauseRefused)
+	if !portFails || !f.checksDiffer(r, vote.Target) {
+		return vote
+	}
+	s := r.find(vote.Target)
+	if s == nil || f.Before == nil {
+		return vote
+	}
+
+	fault := portSilent
+	if !vote.Silent() {
+		fault = portRefuses
+	} else if f.Before.lines.of(f.Self.Name, &s.Target).doubts(vote) {
+		fault = portDoubted
+	}
+	if detail := fmt.Sprintf("%s port %d %s", s.Label(), n.portOf(s), fault); len(detail) <= 64 {
+		vote.Detail = detail
+	}
+	return vote.Typed()
+}
+
+// checksDiffer reports whether a node that is heard may lack a service.
+func (f *Facts) checksDiffer(r *Roster, id TargetID) bool {
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && !r.sharedBy(&h, id.Bucket()) })
+}
+
+// Concerned returns this node's services for which a vote of another node counts.
+func (n *Network) Concerned(vote Vote, r *Roster) []TargetID {
+	port, ok := portIn(vote.Detail)
+	if !ok || r.find(vote.Target) != nil {
+		return []TargetID{vote.Target}
+	}
+
+	var list []TargetID
+	for _, s := range r.with(port.endpoint()) {
+		if s.Check != "" && s.byAddress && n.portOf(s) == port.number {
+			list = append(list, s.ID)
+		}
+	}
+	return list
+}
+
+// translateSheets returns the sheets as if all nodes had this node's checks. Two kinds of votes can be translated:
+// votes that name a port, and votes on a check that this node has replaced.
+func (in *input) translateSheets() []Heard {
+	own := map[TargetID][]TargetID{} // this node's services, by the ID in such a vote
+	for i := range in.Sheets {
+		for vote := range in.Sheets[i].votes() {
+			if _, ok := portIn(vote.Detail); ok && own[vote.Target] == nil {
+				own[vote.Target] = in.network.Concerned(vote, in.index.roster)
+			}
+		}
+	}
+
+	for i := range in.Before.listedServices() {
+		s := &in.Before.Services[i]
+		votesOnIt := func(h Heard) bool {
+			_, ok := h.voteOn(s.former)
+			return ok
+		}
+		if s.former != 0 && in.index.roster.find(s.former) == nil && slices.ContainsFunc(in.Sheets, votesOnIt) {
+			own[s.former] = append(own[s.former], s.ID)
+		}
+	}
+
+	if len(own) == 0 {
+		return in.Sheets
+	}
+
+	sheets := slices.Clone(in.Sheets)
+	for i, h := range in.Sheets {
+		sheets[i].Sheet = new(*h.Sheet)
+		sheets[i].Sheet.Votes = h.translated(h.Sheet.Votes, own)
+		if h.Bulletin != nil {
+			sheets[i].Bulletin = &Bulletin{h.Bulletin.Buckets, h.translated(h.Bulletin.Votes, own)}
+		}
+	}
+	return sheets
+}
+
+// translated returns votes, plus copies that refer to this node's checks. own maps the observer's check IDs to this
+// node's. If the observer also votes on this node's own check, that vote wins. A vote that reports a wrong page is not
+// copied, because it says nothing about another check.
+func (h *Heard) translated(votes []Vote, own map[TargetID][]TargetID) (list []Vote) {
+	for _, vote := range votes {
+		id, trusted := vote.Target, vote.State == VoteUp || vote.unanswered() || vote.Cause == CauseRefused
+		if port, ok := portIn(vote.Detail); ok {
+			trusted = !port.doubted
+			vote.Detail = timedOut
+			if vote.Cause == CauseRefused {
+				vote.Detail = refused
+			}
+		}
+
+		list = append(list, vote)
+		for _, vote.Target = range own[id] {
+			if _, has := h.voteOn(vote.Target); trusted && !has {
+				list = append(list, vote)
+			}
+		}
+	}
+
+	slices.SortStableFunc(list, byTarget)
+	return slices.CompactFunc(list, func(a, b Vote) bool { return a.Target == b.Target })
+}

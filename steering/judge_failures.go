@@ -1,0 +1,207 @@
+package steering
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"leeward/internal/util"
+)
+
+// This file joins the verdicts on the targets of an uplink or a service, and says how it fails.
+
+// conclude fills in the verdict that follows from the verdicts on the targets.
+func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Time) {
+	first := &targets[0]
+	v.Measured, v.Reason = combine(targets)
+	v.byOneNode = worstOf(targets).byOneNode
+	v.failure = failureOf(targets)
+	v.Lossy = first.target.ID&serviceBit != 0 && (first.failsInPart() || first.isSlow())
+	v.confirmed, v.answers = before.confirm(targets, now), before.nextAnswers(targets)
+	v.Seen = now.Truncate(time.Second)
+
+	v.groupSaysDown = map[string]bool{}
+	for _, t := range targets {
+		v.Turning = v.Turning || t.turning
+		v.accusers = t.addAccusers(v.accusers)
+		for i := range t.groups {
+			v.groupSaysDown[t.groups[i].name()] = v.groupSaysDown[t.groups[i].name()] || t.groups[i].majorityBad()
+		}
+	}
+}
+
+// combine merges the verdicts on targets into one State. It also returns the reason from the worst verdict.
+//
+//	the targets with usable votes              state
+//	all targets of one family are down         down
+//	otherwise, any target is down or at risk   at risk
+//	otherwise                                  up
+func combine(targets []targetVerdict) (State, string) {
+	worst := worstOf(targets)
+	reason := worst.reason
+	if len(targets) > 1 {
+		reason = worst.target.Addr.String() + ": " + reason
+	}
+	if worst.state != Down {
+		return worst.state, reason
+	}
+
+	for f := range families {
+		of := util.Filter(targets, func(t targetVerdict) bool { return familyOf(t.target.Addr) == f })
+		if len(of) > 0 && !slices.ContainsFunc(of, func(t targetVerdict) bool { return t.state != Down }) {
+			return Down, reason
+		}
+	}
+	return AtRisk, reason
+}
+
+func worstOf(targets []targetVerdict) targetVerdict {
+	return slices.MaxFunc(targets, func(a, b targetVerdict) int { return cmp.Compare(a.state, b.state) })
+}
+
+// addAccusers adds to a list the observers that have taken the target down, and still find it failing.
+func (t *targetVerdict) addAccusers(list []string) []string {
+	for _, c := range t.counted {
+		stillFails := c.Vote.State == VoteDown && c.Vote.Cause != 0
+		if t.state == Down && stillFails && !c.Blind && !c.doubted {
+			list = util.AppendNew(list, c.Observer)
+		}
+	}
+	return list
+}
+
+// nextAnswers returns the next value of Verdict.answers: whether at least half of the failed probes of the targets got
+// an answer. A target that is recovering has no failed probe. In that case the result comes from v, the previous
+// verdict.
+func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
+	answered, silent := 0, 0
+	for _, t := range targets {
+		answered += util.Count(t.counted, func(c Counted) bool { return c.Vote.answered() })
+		silent += util.Count(t.counted, func(c Counted) bool { return c.Vote.Silent() })
+	}
+
+	if answered+silent == 0 {
+		return v != nil && v.answers && (v.Measured > Up || v.Lossy || v.Loss > 0)
+	}
+	return answered >= silent
+}
+
+// failureOf returns the best grade among the targets that are down or lossy, or 0 if there are none. If nothing is
+// healthy, answers use the target with the best grade.
+func failureOf(targets []targetVerdict) (best gradeSet) {
+	for i := range targets {
+		t := &targets[i]
+		if t.isSlow() {
+			return gradeSlow // a service has one target
+		}
+
+		isLossyService := t.target.ID&serviceBit != 0 && t.failsInPart()
+		if t.state == Down || isLossyService {
+			grade := t.grade()
+			best = min(cmp.Or(best, grade), grade)
+		}
+	}
+	return best
+}
+
+// grade says how a target fails. The first row that fits applies:
+//
+//	the votes                                                grade
+//	may come from loss between the only two colos            hidden: the same for both, so that nobody moves
+//	all show that the latest probe has passed                recovering
+//	show that only its own node gets an answer, of three     silent: several paths are unlikely to fail together
+//	show that it works only for its own node                 hidden
+//	show that it works sometimes, or for some nodes          partial
+//	mostly get the page too late, or meet a rate limit       partial
+//	mostly get no answer, but one still waits                unseen
+//	mostly get no answer, from outside                       silent
+//	mostly are refused, or its own node gets nothing         refused
+//	mostly get a wrong page or certificate                   wrong
+func (t *targetVerdict) grade() gradeSet {
+	failure := commonFailure(t.counted, VoteLossy)
+	isSilent, isRefused := failure.Silent(), failure.Cause == CauseRefused
+	waits := slices.ContainsFunc(t.counted, Counted.awaitsPage)
+	reaching := util.Filter(t.counted, func(c Counted) bool { return c.Vote.State != VoteDown || c.Vote.Cause == 0 })
+
+	isClosed := t.state == Down && !waits && (isSilent || isRefused)
+	worksOnlyForItself := isClosed && len(reaching) == 1 && reaching[0].fromItself
+
+	switch {
+	case t.target.ID&serviceBit == 0 && t.counted[0].Doubt != "" && !failure.answered():
+		return gradeHidden
+	case failure.Cause == 0:
+		return gradeRecovering
+	case worksOnlyForItself && isSilent && len(t.counted) > 2:
+		return gradeSilent
+	case worksOnlyForItself:
+		return gradeHidden
+	case len(reaching) > 0, failure.Cause == CauseSlow, failure.Cause == CauseRateLimit:
+		return gradePartial
+	case isSilent && waits:
+		return gradeUnseen
+	case isSilent && slices.ContainsFunc(t.counted, Counted.isOutside):
+		return gradeSilent
+	case isSilent, isRefused:
+		return gradeRefused
+	default:
+		return gradeWrong
+	}
+}
+
+// gradeIfWorksInside ranks a silence that one node finds above other failures, if a node at the target does not confirm
+// it. When all else fails too, this target is the most likely to work.
+func gradeIfWorksInside(d *damping, grade gradeSet) gradeSet {
+	if grade != gradeSilent || len(d.found[0].counted) != 1 {
+		return grade
+	}
+
+	first := &d.targets[0]
+	isUnread := d.uplink == NoUplink && slices.Contains(d.lines.unread, d.nodeAt(first.target.Addr))
+	saysUp := func(c Counted) bool { return c.Fresh && !c.Blind && c.Vote.State == VoteUp }
+	if isUnread || slices.ContainsFunc(first.all, saysUp) {
+		return gradeHidden
+	}
+	return grade
+}
+
+// gradeIfAlone ranks a failure of a service higher while this node has lost all others. A silence may then be the same
+// cut. A bad certificate may be the fault of this node, so it must not send clients to a server that may be dead.
+func gradeIfAlone(d *damping, grade gradeSet) gradeSet {
+	hasLostOthers := !d.lines.isConnected() && len(d.Addresses) > 1
+	switch {
+	case !d.isService() || !hasLostOthers:
+		return grade
+	case grade == gradeSilent:
+		return gradeUnseen
+	case grade == gradeWrong && commonFailure(d.found[0].counted, VoteDown).Cause == CauseCertificate:
+		return gradePartial
+	default:
+		return grade
+	}
+}
+
+// Silent reports whether the verdict is down because probes get no answer. Only then may an upstream be the cause.
+func (v *Verdict) Silent() bool { return v.Measured == Down && !v.answers }
+
+// Recovering reports whether the verdict is down only because of the recovery delay.
+func (v *Verdict) Recovering() bool {
+	return v.Measured == Down && !v.Stale && v.failure == gradeRecovering
+}
+
+// Slow reports whether clients prefer other servers only because the pages of this one arrive late.
+func (v *Verdict) Slow() bool {
+	return v.Measured > Up && (v.failure == gradeSlow || v.failsOnlyBy(CauseSlow))
+}
+
+// Limited reports whether the server fails its check only because it limits the rate of the probes.
+func (v *Verdict) Limited() bool { return v.Measured > Up && v.failsOnlyBy(CauseRateLimit) }
+
+func (v *Verdict) failsOnlyBy(cause Cause) bool {
+	return v.failure == gradePartial && commonFailure(v.Votes, VoteLossy).Cause == cause
+}
+
+// Hidden reports whether a server is down, although clients may still get its pages. Its own node gets them, or this
+// node has lost it together with other nodes, or its page may still come.
+func (v *Verdict) Hidden() bool {
+	return v.Measured == Down && v.failure&(gradeHidden|gradeUnseen) != 0
+}

@@ -1,0 +1,175 @@
+package steering
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"leeward/internal/util"
+)
+
+// input is what all stages read: the facts, with the votes of all nodes in one form.
+type input struct {
+	Facts
+	network *Network
+	index   serviceIndex
+	rules   *rules
+}
+
+// receive prepares the facts. It is the only place that knows what earlier releases send.
+func receive(r *rules, n *Network, f Facts) *input {
+	in := input{Facts: f, network: n, index: f.indexServices(), rules: r}
+	in.Sheets = util.Map(f.Sheets, func(h Heard) Heard { return h.sorted().typed().withLosses() })
+	in.Sheets = in.translateSheets()
+
+	for _, prepare := range r.preparations {
+		in = prepare.apply(in)
+	}
+	return &in
+}
+
+// withLosses gives an observer that reports no losses, such as one of release 0.1, an empty report.
+func (h Heard) withLosses() Heard {
+	if h.Losses == nil {
+		h.Losses = &Losses{}
+	}
+	return h
+}
+
+func (f *Facts) isFresh(h *Heard) bool { return h.Age <= f.Stale }
+
+// isRecent reports whether an observer was heard so recently that its votes may concern the present trouble.
+func (h *Heard) isRecent() bool { return h.Age <= sameTrouble }
+
+// isPending reports whether this node waits for its first result on a service.
+func (f *Facts) isPending(id TargetID) bool { return f.Pending != nil && f.Pending(id) }
+
+// heard reports whether the last heartbeat of an observer is at most this old.
+func (f *Facts) heard(observer string, within time.Duration) bool {
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == observer && h.Age <= within })
+}
+
+// anyVotes reports whether any fresh vote on a target satisfies a condition.
+func (f *Facts) anyVotes(id TargetID, is func(Vote) bool) bool {
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool {
+		vote, ok := h.voteOn(id)
+		return ok && h.Age <= f.Stale && is(vote)
+	})
+}
+
+// nodeAt returns a node that runs on the host of an address, or "".
+func (f *Facts) nodeAt(addr netip.Addr) (node string) {
+	for name, list := range f.Addresses {
+		if slices.Contains(list, addr) {
+			node = max(node, name)
+		}
+	}
+	return node
+}
+
+// awaitLostHeartbeats keeps votes fresh for longer if all other nodes fall silent just after this node's line has
+// become lossy. A burst of loss swallows heartbeats, and the node would judge alone when it is least able to.
+func awaitLostHeartbeats(in input) input {
+	wasConnected := in.Before != nil && in.Before.Alone == ""
+	if !wasConnected {
+		return in
+	}
+
+	own := util.Filter(in.network.targets, func(t Target) bool { return in.network.ColoName(t.Uplink) == in.Self.Colo })
+	if in.hearsPastLoss(own) {
+		return in
+	}
+
+	coloLoses := len(own) > 0 && util.Count(own, in.losesPackets) == len(own)
+	if coloLoses || slices.ContainsFunc(in.Before.Services, in.showsOwnLoss) {
+		in.Stale = max(in.Stale, sameTrouble)
+	}
+	return in
+}
+
+// hearsPastLoss reports whether another node is heard. Nodes behind a lossy upstream of the own targets do not count.
+func (in *input) hearsPastLoss(own []Target) bool {
+	n := in.network
+	for i := range in.Sheets {
+		h := &in.Sheets[i]
+		sharesLoss := func(t Target) bool {
+			was := in.Before.verdictOn(n, t.Uplink)
+			return was != nil && was.Lossy && overlap(n.uplinks[t.Uplink].Upstreams, coloUpstreams(n, h.Sheet.Colo))
+		}
+		if in.isFresh(h) && h.Sheet.Observer != in.Self.Name && !slices.ContainsFunc(own, sharesLoss) {
+			return true
+		}
+	}
+	return false
+}
+
+// losesPackets reports whether any observer has recently missed a target.
+func (in *input) losesPackets(t Target) bool {
+	return slices.ContainsFunc(in.Sheets, func(h Heard) bool {
+		vote, _ := h.voteOn(t.ID)
+		return h.isRecent() && (vote.Silent() || h.Losses.lossOf(t.ID).Again > 0)
+	})
+}
+
+// showsOwnLoss reports whether the previous verdict on a service points to loss on this node's line.
+func (in *input) showsOwnLoss(s ServiceVerdict) bool {
+	if !slices.Contains(in.Addresses[in.Self.Name], s.Addr) {
+		own := voteOf(s.Votes, in.Self.Name)
+		isOverruled := own.doubted || s.Measured == Up
+		return isOverruled && own.Doubt == "" && own.Vote.isLosing()
+	}
+
+	findsLoss := func(c Counted) bool { return c.isOutside() && !c.doubted && c.Vote.isLosing() }
+	isLossy := s.losesRequests() && !s.answers && s.failure != gradeRecovering
+	return isLossy || slices.ContainsFunc(s.Votes, findsLoss)
+}
+
+// withoutLossyWitnesses removes the votes on a witness that loses packets within its own upstream. Otherwise the nodes
+// behind other upstreams would take its loss for a fault of their lines.
+func withoutLossyWitnesses(in input) input {
+	isLossy := func(h *Heard, v Vote) bool { return h.isRecent() && losesOwnWitness(in.network, h, v) }
+	in.Sheets = in.withoutWitnesses(isLossy, func(Vote) bool { return true })
+	return in
+}
+
+// withoutDeadWitnesses removes the failed votes on a witness that no node reaches, although one that misses it reaches
+// another colo. Otherwise a witness that is switched off would make nodes look blind in the next outage.
+func withoutDeadWitnesses(in input) input {
+	isDead := func(h *Heard, v Vote) bool {
+		return in.isFresh(h) && v.isLost() && visibilityOf(in.network, h.Sheet.Colo, h.Sheet.Votes).reachesTarget
+	}
+	in.Sheets = in.withoutWitnesses(isDead, Vote.isLost)
+	return in
+}
+
+// withoutWitnesses finds the witnesses that nobody reaches well, and on which some vote proves that they are useless.
+// It returns the sheets without the votes on these that are to be removed.
+func (in *input) withoutWitnesses(proves func(*Heard, Vote) bool, remove func(Vote) bool) []Heard {
+	n, useless := in.network, map[TargetID]bool{}
+	for i := range in.Sheets {
+		for _, v := range in.Sheets[i].Sheet.Votes {
+			isMissed := !v.isClean() && n.isWitness(v.Target) && v.Target != queriesID
+			if isMissed && !in.anyVotes(v.Target, Vote.isClean) && proves(&in.Sheets[i], v) {
+				useless[v.Target] = true
+			}
+		}
+	}
+	if len(useless) == 0 {
+		return in.Sheets
+	}
+
+	return util.Map(in.Sheets, func(h Heard) Heard {
+		stays := func(v Vote) bool { return !useless[v.Target] || !remove(v) || losesOwnWitness(n, &h, v) }
+		h.Sheet = new(*h.Sheet)
+		h.Sheet.Votes = util.Filter(h.Sheet.Votes, stays)
+		return h
+	})
+}
+
+// losesOwnWitness reports whether v is a vote on a witness behind the observer's upstream that answers only at times.
+func losesOwnWitness(n *Network, h *Heard, v Vote) bool {
+	isOwn := func(w Witness) bool {
+		return w.ID == v.Target && slices.Contains(coloUpstreams(n, h.Sheet.Colo), w.Upstream)
+	}
+	return slices.ContainsFunc(n.witnesses, isOwn) && (v.isLosing() || h.Losses.lossOf(v.Target).Again > 0)
+}

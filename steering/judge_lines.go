@@ -1,0 +1,215 @@
+package steering
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// The first stage asks how good each observer's line is. An observer that gets no answer from a target may itself be
+// the cause. judge_visibility.go has the evidence for its votes on uplinks, judge_trust.go that for its votes on single
+// addresses, and judge_borders.go that for whole upstreams.
+
+// lines is the result of the first stage, and what it remembers.
+type lines struct {
+	self string
+	now  time.Time
+	isolation
+
+	trust      trustTable
+	unreliable map[string]string   // by observer: the rule by which its bad votes on uplinks do not count
+	lostFamily map[observed]string // the same, for the targets of one address family
+	unread     []string            // nodes that are heard, but whose bulletins do not arrive
+	badBorders [families][]string  // upstreams that lose packets at their border
+	doubtful   map[TargetID]bool   // targets of uplinks that need extra probes
+
+	reconnected time.Time // when this node last heard other nodes again, after it was alone
+}
+
+type observed struct {
+	observer string
+	target   TargetID
+}
+
+// afterReconnect is how long votes need, after a network partition has ended, to show that a target answers again.
+const afterReconnect = 4 * time.Second
+
+func assessLines(in *input) *lines {
+	before := &lines{}
+	if in.Before != nil {
+		before = &in.Before.lines
+	}
+	l := &lines{self: in.Self.Name, now: in.Now}
+
+	for i := range in.Sheets {
+		if h := &in.Sheets[i]; in.isFresh(h) && h.Bulletin == nil {
+			l.unread = append(l.unread, h.Sheet.Observer)
+		}
+	}
+
+	// Without colos, the hosts that an observer probes are the only evidence that it is blind.
+	trusted := findTrust(in, before)
+	observers := observersOf(in, before)
+	blind := trusted.blind
+	if len(in.network.colos) > 0 {
+		blind = blindAmong(observers)
+	}
+
+	l.trust = trusted.table
+	l.isolation = findIsolation(in, blind, before.isolation)
+	l.reconnected = before.reconnected
+	if trusted.hearsAgain || l.hasRejoined(before) {
+		l.reconnected = in.Now
+	}
+
+	l.unreliable, l.lostFamily = findUnreliable(observers, blind, l.isConnected())
+	l.badBorders, l.doubtful = judgePaths(in, l)
+	return l
+}
+
+// hasRejoined reports whether this node has just started, or hears others after more than a moment alone.
+func (l *lines) hasRejoined(before *lines) bool {
+	hasStarted := before.now.IsZero()
+	clockWentBack := before.reconnected.After(l.now)
+	wasAlone := !before.isConnected() && l.now.Sub(before.aloneSince) > time.Second
+	return hasStarted || clockWentBack || (wasAlone && l.isConnected())
+}
+
+// hasJustJoined reports whether this node has just started, or has just heard others again.
+func (l *lines) hasJustJoined() bool { return l.now.Sub(l.reconnected) < afterReconnect }
+
+// of returns the trust in an observer's votes on a target.
+func (l *lines) of(observer string, t *Target) trust { return l.trust[observer][t.family()] }
+
+// impairment returns the rule by which the bad votes of an observer on a target in a colo do not count, or "".
+func (l *lines) impairment(observer string, target TargetID) string {
+	return cmp.Or(l.unreliable[observer], l.lostFamily[observed{observer, target}])
+}
+
+// lacksVotes reports whether a node that is heard has no vote, because its bulletin does not arrive.
+func (l *lines) lacksVotes(votes []Counted) bool {
+	return slices.ContainsFunc(l.unread, func(node string) bool { return voteOf(votes, node).Observer == "" })
+}
+
+// isBehindBadBorder reports whether an upstream of colo loses packets on its links to other networks. Such a colo has
+// no vote on targets in other colos.
+func (l *lines) isBehindBadBorder(n *Network, colo string, t *Target) bool {
+	return overlap(l.badBorders[t.family()], coloUpstreams(n, colo))
+}
+
+// Values of Verdicts.Alone.
+const (
+	alone         = "alone"
+	blindAndAlone = "blind and alone"
+)
+
+// noColo is the value of homeColo while no colo is preferred.
+const noColo = -1
+
+// isolation says whether this node hears nodes outside its colo. Nodes of its own colo do not count, because one fault
+// may cut off all of them.
+//
+//	nodes heard outside its colo     blind nodes in its colo     this node is
+//	some                             any number                  connected
+//	none                             not all                     alone: the votes of its colo decide
+//	none                             all                         blind and alone: its answers prefer its colo
+//
+// A node that is blind and alone judges its own colo by the votes from inside. For all other colos, it keeps the last
+// verdicts that it made while connected. It prefers its own colo, because clients that reach the node also reach that
+// colo. That begins after 2 s, because a burst of loss looks the same.
+type isolation struct {
+	alone       string // as Verdicts.Alone
+	aloneSince  time.Time
+	selfIsBlind bool
+	blindAt     time.Time // when its colo was last blind, since it has been alone
+	homeColo    int       // the colo that answers before all others, or noColo
+}
+
+// isConnected reports whether this node hears nodes outside its colo. A connected node ignores the down votes of
+// cut-off observers. Those votes are out of date, since the observers can be heard again.
+func (i *isolation) isConnected() bool { return i.alone == "" }
+
+func findIsolation(in *input, blind map[string]bool, before isolation) isolation {
+	found := isolation{homeColo: noColo}
+	if in.Self.Name == "" {
+		return found
+	}
+
+	found.selfIsBlind = blind[in.Self.Name]
+	allBlind := found.selfIsBlind
+	for i := range in.Sheets {
+		h := &in.Sheets[i]
+		if h.Sheet.Observer == in.Self.Name || !in.isFresh(h) {
+			continue
+		}
+		if in.isElsewhere(h) {
+			return found
+		}
+		allBlind = allBlind && blind[h.Sheet.Observer]
+	}
+
+	found.alone, found.aloneSince = alone, in.Now.Truncate(time.Millisecond)
+	if !before.isConnected() {
+		found.aloneSince, found.blindAt = before.aloneSince, before.blindAt
+	}
+	if allBlind {
+		found.blindAt = in.Now
+	}
+	if !allBlind && !in.rules.stillBlind.any(&loneNode{in, found.blindAt}) {
+		return found
+	}
+
+	found.alone = blindAndAlone
+	if c, ok := in.network.Colo(in.Self.Colo); ok && in.Now.Sub(found.aloneSince) >= afterReconnect/2 {
+		found.homeColo = int(c)
+	}
+	return found
+}
+
+// isElsewhere reports whether an observer is not in this node's colo.
+func (f *Facts) isElsewhere(h *Heard) bool { return h.Sheet.Colo == "" || h.Sheet.Colo != f.Self.Colo }
+
+// loneNode is this node, while it hears nobody outside its colo.
+type loneNode struct {
+	*input
+	blindAt time.Time
+}
+
+// wasJustBlind keeps a node in a colo blind for a moment. When its line returns, its votes rise one by one, and those
+// that have not risen yet would take healthy colos out.
+func wasJustBlind(l *loneNode) bool {
+	return l.Self.Colo != "" && l.Now.Sub(l.blindAt) < afterReconnect
+}
+
+// queriesID is the target ID in a QueryVote. Earlier releases treat it as that of an unknown service.
+const queriesID = TargetID(0xa5ced4) | serviceBit
+
+// QueryVote returns the vote with which a node says that queries have stopped arriving over IPv4. It counts like a vote
+// on a witness.
+func QueryVote(stopped time.Time) Vote {
+	return Vote{Target: queriesID, State: VoteDown, Since: stopped, Cause: CauseTimeout, Detail: timedOut}
+}
+
+// deafID is the target ID in a special vote. A node sends this vote when it hears no other node. Earlier releases treat
+// it as a vote on an unknown service.
+const deafID = TargetID(0xdeaf) | serviceBit
+
+// Deaf returns a vote to add to this node's sheet if this node hears no other node. A node that receives the vote knows
+// that the line works in only one direction, and counts this node as blind.
+func (v *Verdicts) Deaf() (vote Vote, ok bool) {
+	if v == nil || v.Alone == "" {
+		return Vote{}, false
+	}
+	return Vote{Target: deafID, Since: v.lines.aloneSince}, true
+}
+
+// IsDeaf reports whether the observer says that it hears no other node.
+func (s *Sheet) IsDeaf() bool {
+	return slices.ContainsFunc(s.Votes, func(v Vote) bool { return v.Target == deafID })
+}
+
+// deafSince reports whether a node outside this colo says that it hears no other node, and since when.
+func (f *Facts) deafSince(h *Heard) (time.Time, bool) {
+	vote, ok := findVote(h.Sheet.Votes, deafID)
+	return vote.Since, ok && h.Sheet.Observer != f.Self.Name && f.isElsewhere(h)
+}

@@ -1,0 +1,259 @@
+package steering
+
+import (
+	"cmp"
+	"slices"
+
+	"leeward/internal/util"
+)
+
+// This file combines the losses that observers report for an uplink.
+
+// lossSummary combines the losses that observers report for an uplink. The losses that these observers have to other
+// targets are already subtracted.
+type lossSummary struct {
+	observers             int
+	failures, recurrences int
+	recent, minute        float64 // average shares of failed tries, in the last 10 s and in the last 60 s
+	agreed                bool    // there is a quorum of provider groups that see the loss
+	oneSided              bool    // all observers have an upstream in common, which may be the cause
+	refuted               bool    // no observer is left, and a fault of one explains what it has found
+}
+
+// isLossy reports whether the loss is high enough to move clients. If related is true, another colo behind the same
+// upstream has begun to fail, and half of the loss is enough.
+func (l *lossSummary) isLossy(related bool) bool {
+	if related {
+		return l.agreed && l.recent >= lossyAt/2 && l.failures >= minFailures/2 && l.recurrences >= 1
+	}
+	return l.agreed && l.recent >= lossyAt && l.failures >= minFailures && l.recurrences >= minRecurrences
+}
+
+// shares are the parts of some tries that have failed, in the last 10 s and in the last 60 s.
+type shares struct{ recent, minute float64 }
+
+func (l Loss) shares() shares { return shares{l.Recent.share(), l.Minute.share()} }
+
+// lossReport is what an observer outside the colo reports about one target of an uplink.
+type lossReport struct {
+	*lossJudge
+	on          uplinkFamily
+	observer    *Heard
+	loss        Loss
+	failsInside bool // a node in the uplink's own colo has the loss, too
+}
+
+func (j *lossJudge) votesOn(t *Target) []Counted { return j.ballot.onUplinks[j.network.byID[t.ID]].all }
+
+// summarize combines the losses that observers report for an uplink.
+//
+// Observers that share an upstream with the uplink do not count for the average, because they may use paths that
+// clients never take. But all observers vote on whether there is any loss, so that a bad link between two upstreams
+// does not look like a bad upstream. If the uplink's upstream has a bad border, no vote is needed: many more tries have
+// already ruled out such a link.
+func (j *lossJudge) summarize(u uplinkFamily) (sum lossSummary) {
+	n := j.network
+	var seen []Counted
+	isConfirmed := false
+
+	for i := range u.targets {
+		t := &u.targets[i]
+		r := lossReport{lossJudge: j, on: u, failsInside: j.failsInside(t)}
+		isConfirmed = isConfirmed || r.failsInside
+
+		for _, c := range j.votesOn(t) {
+			if !j.reportsOn(t, &c) {
+				continue
+			}
+			r.observer = j.reports[c.Observer]
+			r.loss = r.observer.Losses.lossOf(t.ID)
+			net, ok := r.netLoss()
+			if !ok {
+				continue
+			}
+
+			c.Vote.State = VoteUp
+			if net.recent >= lossyAt/2 {
+				c.Vote.State = VoteLossy
+			}
+			seen = append(seen, c)
+			if !sharesUpstream(&r) {
+				sum.add(r.loss, net)
+			}
+		}
+	}
+	if sum.observers == 0 {
+		isAtFault := func(c Counted) bool { return c.Fresh && c.explained }
+		return lossSummary{refuted: !isConfirmed && slices.ContainsFunc(j.votesOn(&u.targets[0]), isAtFault)}
+	}
+
+	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
+	hasBadBorder := overlap(n.uplinks[u.uplink].Upstreams, j.lines.badBorders[u.family])
+	sum.agreed = sum.failures >= minFailures/2 &&
+		(hasBadBorder || countQuorum(n, u.targets[0], seen, VoteLossy, false).reached)
+	sum.oneSided = sum.agreed && !isConfirmed && haveCommonUpstream(n, u)
+	return sum
+}
+
+func (l *lossSummary) add(loss Loss, net shares) {
+	l.observers++
+	l.failures += int(loss.Recent.Failed)
+	l.recurrences += int(loss.Again)
+	l.recent += net.recent
+	l.minute += net.minute
+}
+
+// reportsOn reports whether the observer of a vote is outside the target's colo, and can be believed.
+func (j *lossJudge) reportsOn(t *Target, c *Counted) bool {
+	isBelieved := c.Fresh && !c.Blind && !c.explained
+	return isBelieved && c.Colo != j.network.ColoName(t.Uplink) && !j.lines.isBehindBadBorder(j.network, c.Colo, t)
+}
+
+// failsInside reports whether a node in the target's own colo loses packets to it again and again.
+func (j *lossJudge) failsInside(t *Target) bool {
+	return slices.ContainsFunc(j.votesOn(t), func(c Counted) bool {
+		if !c.Fresh || c.Colo != j.network.ColoName(t.Uplink) {
+			return false
+		}
+		loss := j.reports[c.Observer].Losses.lossOf(t.ID)
+		return loss.Again > 0 && loss.Recent.share() >= lossyAt/2
+	})
+}
+
+// netLoss returns the loss without what the observer's own line may have caused. The first baseline that fits gives
+// that part. Without any, the observer itself may be losing packets, and ok is false.
+func (r *lossReport) netLoss() (net shares, ok bool) {
+	net = r.loss.shares()
+	if r.loss.Minute.Failed == 0 || r.rules.trueLoss.any(r) {
+		return net, true
+	}
+
+	for _, baseline := range r.rules.baselines {
+		if own, fits := baseline.apply(r); fits {
+			net.recent = max(0, net.recent-baselineFactor*own.recent)
+			net.minute = max(0, net.minute-baselineFactor*own.minute)
+			return net, true
+		}
+	}
+	return net, false
+}
+
+// sharesUpstream fits an observer behind an upstream of the uplink. If that upstream loses packets, so do all paths of
+// the observer, and subtracting them would hide the fault.
+func sharesUpstream(r *lossReport) bool {
+	return overlap(coloUpstreams(r.network, r.observer.Sheet.Colo), r.network.uplinks[r.on.uplink].Upstreams)
+}
+
+// isConfirmedInside fits if the uplink's own colo has the loss, too. Then its servers fail, and a second lossy colo must
+// not hide that.
+func isConfirmedInside(r *lossReport) bool { return r.failsInside }
+
+// hasCleanWitness fits an observer whose witness shows that its line is good. With two colos, it has no other target to
+// compare the loss with.
+func hasCleanWitness(r *lossReport) bool { return reachesWitness(r.network, r.observer.Sheet) }
+
+// lossElsewhere is the average share of tries that the observer loses to other colos, so that a node with a slightly
+// bad line does not find all colos lossy. Targets that it reports down do not count. A wrong answer is no loss.
+func lossElsewhere(r *lossReport) (shares, bool) {
+	var recent, minute average
+	for _, vote := range r.comparableVotes() {
+		loss := r.observer.Losses.lossOf(vote.Target)
+		if vote.answered() {
+			loss = Loss{}
+		}
+		if vote.State != VoteDown {
+			recent, minute = recent.with(loss.Recent.share()), minute.with(loss.Minute.share())
+		}
+	}
+	return shares{recent.value(), minute.value()}, recent.count > 0
+}
+
+// comparableVotes returns the observer's votes on other colos, without uplinks that are down, or share an upstream with
+// the judged one. It prefers those that share none with the observer either, because only these show loss at the border
+// of its own upstream. Among these, it prefers those that have had no trouble of their own.
+func (r *lossReport) comparableVotes() []Vote {
+	n, sheet := r.network, r.observer.Sheet
+	var own, foreign []Vote
+	for _, vote := range sheet.Votes {
+		t, known := n.Target(vote.Target)
+		if !known || n.ColoName(t.Uplink) == sheet.Colo {
+			continue
+		}
+		upstreams := n.uplinks[t.Uplink].Upstreams
+		isDown := r.verdicts[t.Uplink].forFamily(t.family()).Measured == Down
+		if isDown || overlap(upstreams, n.uplinks[r.on.uplink].Upstreams) {
+			continue
+		}
+
+		if overlap(upstreams, coloUpstreams(n, sheet.Colo)) {
+			own = append(own, vote)
+		} else {
+			foreign = append(foreign, vote)
+		}
+	}
+	if foreign == nil {
+		foreign = own
+	}
+
+	isUntroubled := func(vote Vote) bool {
+		t, _ := n.Target(vote.Target)
+		was := cmp.Or(r.Before.verdictOn(n, t.Uplink), &noVerdict).forFamily(t.family())
+		hadTrouble := was.Lossy || was.Measured == Down || was.Ramp.Active()
+		return vote.State != VoteDown && !hadTrouble
+	}
+	if slices.ContainsFunc(foreign, isUntroubled) {
+		return util.Filter(foreign, isUntroubled)
+	}
+	return foreign
+}
+
+// lossOnWayBack is the loss from the uplink's colo to the observer's, in a network of two colos. A faulty line affects
+// both directions, but a faulty server only one.
+func lossOnWayBack(r *lossReport) (back shares, fits bool) {
+	n := r.network
+	if len(n.colos) != 2 {
+		return back, false
+	}
+
+	for i := range n.targets {
+		t := &n.targets[i]
+		if n.ColoName(t.Uplink) != r.observer.Sheet.Colo || t.family() != r.on.family {
+			continue
+		}
+
+		for _, c := range r.votesOn(t) {
+			if !c.Fresh || c.Colo != n.ColoName(r.on.uplink) || c.Vote.answered() {
+				continue
+			}
+			fits = true
+			if !c.Blind { // otherwise its line is known to be the cause
+				theirs := r.reports[c.Observer].Losses.lossOf(t.ID).shares()
+				back = shares{max(back.recent, theirs.recent), max(back.minute, theirs.minute)}
+			}
+		}
+	}
+	return back, fits
+}
+
+// lossToThirdColo is none if the observer has lost next to nothing to a colo other than its own and the uplink's. That
+// colo shows a good line even if it shares an upstream with the uplink.
+func lossToThirdColo(r *lossReport) (shares, bool) {
+	n, o := r.network, r.observer
+	return shares{}, slices.ContainsFunc(o.Sheet.Votes, func(vote Vote) bool {
+		t, known := n.Target(vote.Target)
+		if !known || t.family() != r.on.family {
+			return false
+		}
+		isThird := n.coloOf[t.Uplink] != n.coloOf[r.on.uplink] && n.ColoName(t.Uplink) != o.Sheet.Colo
+		return isThird && vote.isClean() && o.Losses.lossOf(t.ID).Recent.Failed <= 1
+	})
+}
+
+// haveCommonUpstream reports whether one upstream is used by all other colos that have a fresh vote on an uplink.
+func haveCommonUpstream(n *Network, l uplinkFamily) bool {
+	others := util.Filter(l.verdict.Votes, func(c Counted) bool { return c.Fresh && c.Colo != n.ColoName(l.uplink) })
+	return slices.ContainsFunc(n.upstreams, func(name string) bool {
+		uses := func(c Counted) bool { return slices.Contains(coloUpstreams(n, c.Colo), name) }
+		return util.Count(others, uses) == len(others)
+	})
+}

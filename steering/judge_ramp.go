@@ -1,0 +1,160 @@
+package steering
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"leeward/internal/util"
+)
+
+// Ramp is the gradual return of clients to an uplink that recovered. The zero value means that all clients are back.
+type Ramp struct {
+	Start, End time.Time
+	Back       uint8 // number of slices of clients that have returned, counted from slice 0
+}
+
+// maxRampFactor limits the length of a ramp, as a multiple of Facts.Ramp.
+const maxRampFactor = 10
+
+// Active reports whether some clients are not back yet.
+func (r Ramp) Active() bool { return !r.End.IsZero() }
+
+// slicesBack returns how many slices are back.
+func (r Ramp) slicesBack() uint8 {
+	if r.Active() {
+		return r.Back
+	}
+	return Slices
+}
+
+// summary describes the progress of a ramp.
+func (r Ramp) summary(now time.Time) string {
+	return fmt.Sprintf("clients return until %s: %d %% are back", util.Clock(r.End, now), int(r.Back)*100/Slices)
+}
+
+// atTime returns the ramp at a later time, or none if it is over.
+func (r Ramp) atTime(now time.Time) Ramp {
+	if !r.End.After(now) {
+		return Ramp{}
+	}
+	r.Back = uint8(Slices * max(now.Sub(r.Start), 0) / r.End.Sub(r.Start))
+	return r
+}
+
+// ramp returns the ramp of a verdict. The end of a drain starts no ramp, and ends a ramp that began earlier: operators
+// expect their commands to work at once.
+func (d *damping) ramp(measured State) Ramp {
+	r := d.rampAfterFailure(measured)
+	if !r.Active() {
+		return r
+	}
+
+	places := d.network.placesOf(d.uplink)
+	if len(d.found) == 1 && d.isService() {
+		places = append(places, Service{Target: d.found[0].target}.Places()...)
+	}
+	if lastUndrained(places, d.Overrides, d.Now).After(r.Start) {
+		return Ramp{}
+	}
+	return r
+}
+
+// rampAfterFailure is ramp without drains. Once a ramp has begun, it runs to its end, so that clients that have
+// returned are not sent away again. Later votes do not change it, because they may not show when the target recovered:
+// a vote may be lossy, or its observer may have just started.
+//
+//	the verdict is      a ramp is under way    the ramp is
+//	down, or unknown    any                    none
+//	up or at risk       yes                    the same ramp, until it ends
+//	up or at risk       no, and it was lossy   from now, for Facts.Ramp; judgeLoss ends it if the uplink is still lossy
+//	up                  no                     the ramp of the target whose ramp ends last
+//	at risk             no                     none
+func (d *damping) rampAfterFailure(measured State) (last Ramp) {
+	if d.Ramp <= 0 || (measured != Up && measured != AtRisk) {
+		return Ramp{}
+	}
+	before := cmp.Or(d.before, &noVerdict)
+	if r := before.Ramp.atTime(d.Now); r.Active() {
+		return r
+	}
+
+	lossWasReal := d.uplink != NoUplink || (!before.Stale && !before.wasMistake(d.Now))
+	if before.Lossy && lossWasReal {
+		return Ramp{Start: d.Now, End: d.Now.Add(d.Ramp)}
+	}
+	if measured != Up {
+		return Ramp{}
+	}
+
+	for _, t := range d.found {
+		votes := t.counted
+		for _, r := range d.rules.rampVotes {
+			votes = util.Filter(votes, func(c Counted) bool { return r.apply(d, c) })
+		}
+		if r := targetRamp(votes, d.Ramp, d.Now); r.End.After(last.End) {
+			last = r
+		}
+	}
+	return last
+}
+
+// wasMistake reports whether a lossy verdict that ends now was a mistake: no real loss is forgotten so soon. After
+// earlier changes, only the shortest counts as one, because the ramp also calms a verdict that comes and goes.
+func (v *Verdict) wasMistake(now time.Time) bool {
+	isFirst := len(v.changes) > 0 && now.Sub(v.changes[0]) < sameTrouble
+	return isFirst || now.Sub(v.Since) < time.Second
+}
+
+// showsReturn accepts a vote for the ramp only if clients have really left, which this node knows best. Otherwise a
+// failure that has changed no verdict would send them away when it ends. A node that has just joined may have missed it.
+func showsReturn(d *damping, c Counted) bool {
+	before, isOwn := d.before, c.Observer == d.Self.Name
+	switch {
+	case before == nil:
+		return true
+	case before.Measured == Down || isOwn:
+		wasBrief := isOwn && d.Now.Sub(before.measuredSince) < tieDelay
+		return c.Vote.Rose && before.Measured > Up && !wasBrief
+	default:
+		wasMissed := d.lines.hasJustJoined() && c.Vote.Since.Before(d.lines.reconnected)
+		return before.Measured != Up || wasMissed
+	}
+}
+
+// targetRamp returns the ramp of a target that is up. It depends on votes alone, so that it is the same on all nodes.
+// It uses only the up votes. Such a vote "rose" if its observer saw the target down before. The target's own node may
+// have missed the failure, so it counts only if it rose.
+//
+//	first is 0                                                        no ramp
+//	at most half of the votes rose                                    no ramp
+//	the ramp would be over                                            no ramp
+//	it would start in the future, by more time than a ramp takes      no ramp: a clock is wrong
+//	it would start in the future                                      it starts now
+//	otherwise                                                         it starts at the median time at which votes rose
+//
+// After one failure, the ramp takes the time first. Each further failure doubles this time, up to maxRampFactor times
+// as long. The number of failures is the median of Vote.Falls among the votes that rose.
+func targetRamp(counted []Counted, first time.Duration, now time.Time) Ramp {
+	up := util.Filter(counted, func(c Counted) bool { return c.Vote.State == VoteUp && (c.isOutside() || c.Vote.Rose) })
+	rose := util.Filter(util.Map(up, func(c Counted) Vote { return c.Vote }), func(v Vote) bool { return v.Rose })
+	if first <= 0 || 2*len(rose) <= len(up) {
+		return Ramp{}
+	}
+
+	start := median(rose, func(a, b Vote) int { return a.Since.Compare(b.Since) }).Since
+	falls := median(rose, func(a, b Vote) int { return int(a.Falls) - int(b.Falls) }).Falls
+	length := first * min(maxRampFactor, time.Duration(1)<<min(max(falls, 1)-1, maxRampFactor))
+
+	if start.Sub(now) > length {
+		return Ramp{}
+	}
+	start = earlier(start, now)
+	return Ramp{Start: start, End: start.Add(length)}.atTime(now)
+}
+
+// median returns the lower median of a list that is not empty.
+func median[T any](list []T, compare func(a, b T) int) T {
+	return slices.SortedFunc(slices.Values(list), compare)[(len(list)-1)/2]
+}

@@ -1,0 +1,179 @@
+package steering
+
+// rule is a small function with a name. Its comment says which failure needs it.
+type rule[F any] struct {
+	name  string // as leeward status --votes and the manual show it
+	apply F
+}
+
+// tests are rules that answer one question with yes or no.
+type tests[T any] []rule[func(T) bool]
+
+// first returns the name of the first rule that says yes, or "".
+func (list tests[T]) first(about T) string {
+	for _, r := range list {
+		if r.apply(about) {
+			return r.name
+		}
+	}
+	return ""
+}
+
+func (list tests[T]) any(about T) bool { return list.first(about) != "" }
+
+// rules has the rules of all stages. Within a list, they apply in order.
+type rules struct {
+	// Before the stages.
+	preparations []rule[func(input) input]
+
+	// How good is each observer's line?
+	impairments       tests[*observer]       // its bad votes on uplinks do not count
+	familyImpairments tests[*observerFamily] // the same, in one address family
+	stillBlind        tests[*loneNode]       // this node is blind, although its votes no longer say so
+	borders           []rule[func(*Network, []path) []string]
+	strongSigns       tests[*evidence] // its line is at fault; if it hears nothing at all, it is blind
+	weakSigns         tests[*evidence] // its line may be at fault
+	corrections       []rule[func(*trustCheck, family) (trust, bool)]
+
+	// Which votes count?
+	doubts       voteRules // all apply, to a single address
+	loneSilence  voteRules // all apply, to the only vote that finds a single address silent
+	explanations voteRules // the first that fits applies
+	aftermath    voteRules // the same, to a vote that is not in doubt
+
+	// What does the quorum say?
+	objections []rule[func(*nodeCount) string] // the first that gives a reason prevents a quorum
+	grades     []rule[func(*damping, gradeSet) gradeSet]
+
+	// What do the dampers allow?
+	holds        []rule[func(*damping) (Verdict, bool)] // the first that fits replaces the result of the votes
+	withoutVotes []rule[func(*damping) (Verdict, bool)] // the first that fits replaces missing votes
+	excuses      tests[*improvement]                    // a return to up is not delayed, and is no change
+	delays       tests[*improvement]                    // the verdict stays worse
+	rampVotes    []rule[func(*damping, Counted) bool]   // all must accept a vote for the ramp
+
+	// The same for loss on uplinks.
+	trueLoss    tests[*lossReport] // the observer's loss elsewhere is not subtracted
+	baselines   []rule[func(*lossReport) (shares, bool)]
+	joinsLoss   tests[*lossMajority] // this node finds an uplink lossy without waiting
+	ownLoss     tests[*move]         // the clients of a lossy uplink have not caused the loss at the next colo
+	secondFault tests[*arrival]      // they may have, but move on
+}
+
+var allRules = rules{
+	preparations: []rule[func(input) input]{
+		{"lost-heartbeats", awaitLostHeartbeats},
+		{"lossy-witness", withoutLossyWitnesses},
+		{"dead-witness", withoutDeadWitnesses},
+	},
+
+	impairments: tests[*observer]{
+		{"cut-off", isCutOff},
+		{"deaf", isDeaf},
+		{"lossy-line", hasLossyLine},
+		{"lost-both-colos", hasLostBothColos},
+		{"loses-everywhere", losesEverywhere},
+	},
+	familyImpairments: tests[*observerFamily]{
+		{"blind-family", isBlindInFamily},
+		{"family-lost-both-colos", hasLostBothInFamily},
+	},
+	stillBlind: tests[*loneNode]{
+		{"votes-rise-slowly", wasJustBlind},
+	},
+	borders: []rule[func(*Network, []path) []string]{
+		{badBorder, badBorders},
+	},
+	strongSigns: tests[*evidence]{
+		{"lost-three-networks", hasLostNetworks},
+		{"lost-all-colos", hasLostColos},
+	},
+	weakSigns: tests[*evidence]{
+		{"missed-by-healthy-node", isMissedByHealthyNode},
+		{"missed-by-two", isMissedByTwo},
+		{"reaches-nothing-else", reachesNothingElse},
+		{"faults-everywhere", findsFaultsEverywhere},
+	},
+	corrections: []rule[func(*trustCheck, family) (trust, bool)]{
+		{"deaf-is-blind", blindIfDeaf},
+		{"shared-line", doubtSharedLine},
+	},
+
+	doubts: voteRules{
+		{"bad-line", doubtBadLine},
+		{"refuted-path", doubtRefutedPath},
+	},
+	loneSilence: voteRules{
+		{"outvoted-elsewhere", doubtOutvoted},
+		{"mutual-loss", doubtMutualLoss},
+		{"hidden-way-back", keepMutualLoss},
+	},
+	explanations: voteRules{
+		{"end-of-doubted-failure", doubtRecovery},
+		{"lone-wrong-answer", doubtWrongAnswer},
+		{"cut-between-two-colos", explainCut},
+		{"lossy-path", explainLossyPath},
+		{"proved-bad-line", proveBadLine},
+	},
+	aftermath: voteRules{
+		{"lingering-doubt", keepDoubt},
+	},
+
+	objections: []rule[func(*nodeCount) string]{
+		{"colo-wins-tie", coloWinsTie},
+		{"outsider-wins-tie", outsidersWinTie},
+		{"new-silence-loses-tie", newSilenceLosesTie},
+		{"tie-awaits-node", tieAwaitsNode},
+		{"late-pages-lose-tie", latePagesLoseTie},
+		{"awaits-new-voters", awaitsNewVoters},
+		{"awaits-second-vote", awaitsSecondVote},
+		{"common-upstream", commonUpstreamExplains},
+	},
+	grades: []rule[func(*damping, gradeSet) gradeSet]{
+		{"works-inside", gradeIfWorksInside},
+		{"lost-sight", gradeIfAlone},
+	},
+
+	holds: []rule[func(*damping) (Verdict, bool)]{
+		{"own-node-ends-no-silence", holdSilence},
+		{"own-node-gives-no-first-verdict", holdFirstVerdict},
+		{"missing-vote", holdForMissingVote},
+	},
+	withoutVotes: []rule[func(*damping) (Verdict, bool)]{
+		{"blind-and-alone", useLastConnected},
+		{"withdrawn-failure", withdrawFailure},
+		{"unreached-uplink", avoidUnreachedUplink},
+	},
+	excuses: tests[*improvement]{
+		{"one-unsteady-observer", blamesOneObserver},
+		{"changes-while-alone", wasAlone},
+	},
+	delays: tests[*improvement]{
+		{"too-many-changes", hasChangedTooOften},
+		{"fails-a-little-less", stillFlaps},
+		{"repeated-cuts", isCutAgainAndAgain},
+	},
+	rampVotes: []rule[func(*damping, Counted) bool]{
+		{"ramp-only-after-move", showsReturn},
+	},
+
+	trueLoss: tests[*lossReport]{
+		{"same-upstream", sharesUpstream},
+		{"loss-inside-colo", isConfirmedInside},
+		{"clean-witness", hasCleanWitness},
+	},
+	baselines: []rule[func(*lossReport) (shares, bool)]{
+		{"loss-to-other-colos", lossElsewhere},
+		{"loss-on-way-back", lossOnWayBack},
+		{"clean-third-colo", lossToThirdColo},
+	},
+	joinsLoss: tests[*lossMajority]{
+		{"learns-loss", othersKnowLonger},
+	},
+	ownLoss: tests[*move]{
+		{"no-way-back", isFutileToReturn},
+	},
+	secondFault: tests[*arrival]{
+		{"third-colo", mayMoveOn},
+	},
+}
