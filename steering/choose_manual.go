@@ -166,9 +166,10 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		case verdict.unreached && (verdict.Measured == Unknown || run.Uplink != NoUplink):
 		case verdict.failure == gradeRecovering && !slices.ContainsFunc(verdict.Votes, Counted.isBad):
 		case r.manual.isLeft(i, left) && verdict.State <= Up, r.isStandby(i), r.rankOf(i) > last && !pinned:
-		case v.hasJustJoined() && v.self != "" && v.Alone == "", len(v.unread) > 0 && v.trust[v.self][r.family].doubtful:
+		case v.lines.hasJustJoined() && v.lines.self != "" && v.Alone == "":
+		case len(v.lines.unread) > 0 && v.lines.trust[v.lines.self][r.family].doubtful:
 		case verdict.failure != gradeRecovering && (shaky || verdict.failedWithin(wait, v.now)):
-		case v.self != "" && verdict.State > Up && !verdict.answers && v.now.Sub(verdict.Since) < min(wait, 2*tieDelay):
+		case v.lines.self != "" && verdict.State > Up && !verdict.answers && v.now.Sub(verdict.Since) < min(wait, 2*tieDelay):
 		default:
 			reason := verdict.Reason
 			if verdict.State <= Up && !verdict.unreached {

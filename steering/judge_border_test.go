@@ -64,7 +64,7 @@ func TestBadBorders(t *testing.T) {
 		{"inside the upstream too", failing(.25, func(from, to string) bool { return to == "north" || from == "north" }), ""},
 		{"across every border", failing(.25, func(from, to string) bool { return !strings.Contains(from, to) }), ""},
 	} {
-		if got := strings.Join(judge(n, measured(n, row.fails)).badBorders[ipv4], " "); got != row.want {
+		if got := strings.Join(judge(n, measured(n, row.fails)).lines.badBorders[ipv4], " "); got != row.want {
 			t.Errorf("%s: bad borders %q, want %q", row.name, got, row.want)
 		}
 	}

@@ -83,7 +83,7 @@ func TestLatePageOfOneNodeMovesNobody(t *testing.T) {
 func TestMissingVoteImprovesNoVerdict(t *testing.T) {
 	n := siteNetwork(t)
 	id := n.targets[0].ID
-	f := Facts{Upgraded: true, AwaitsVotes: true, Stale: time.Second, Now: testNow}
+	f := Facts{Stale: time.Second, Now: testNow}
 
 	var states []string
 	for _, word := range []string{"timeout", "timeout", "", "", "up"} {

@@ -109,7 +109,7 @@ func TestVotesThatNameAPort(t *testing.T) {
 		first, mine := node("1", "tcp://:80")
 		second, theirs := node("2", row.check)
 		f := Facts{Self: Member{Name: "2"}, Sheets: []Heard{first, second}, Stale: time.Second, Now: testNow,
-			Before: &Verdicts{trust: trustTable{"2": {{doubtful: row.doubted}}}}}
+			Before: &Verdicts{lines: lines{trust: trustTable{"2": {{doubtful: row.doubted}}}}}}
 
 		plain := Vote{Target: theirs[0].ID, State: VoteDown, Detail: row.detail, Since: testNow.Add(-time.Second)}
 		vote := n.NamePort(plain, RosterOf(theirs, nil), &f)

@@ -29,10 +29,10 @@ func (l *lossSummary) isLossy(related bool) bool {
 	return l.agreed && l.recent >= lossyAt && l.failures >= minFailures && l.recurrences >= minRecurrences
 }
 
-// shares are the parts of some tries that have failed, in the last 10 s and in the last 60 s.
-type shares struct{ recent, minute float64 }
+// lossShares are the parts of some tries that have failed, in the last 10 s and in the last 60 s.
+type lossShares struct{ recent, minute float64 }
 
-func (l Loss) shares() shares { return shares{l.Recent.share(), l.Minute.share()} }
+func (l Loss) lossShares() lossShares { return lossShares{l.Recent.share(), l.Minute.share()} }
 
 // lossReport is what an observer outside the colo reports about one target of an uplink.
 type lossReport struct {
@@ -95,7 +95,7 @@ func (j *lossJudge) summarize(u uplinkFamily) (sum lossSummary) {
 	return sum
 }
 
-func (l *lossSummary) add(loss Loss, net shares) {
+func (l *lossSummary) add(loss Loss, net lossShares) {
 	l.observers++
 	l.failures += int(loss.Recent.Failed)
 	l.recurrences += int(loss.Again)
@@ -122,8 +122,8 @@ func (j *lossJudge) failsInside(t *Target) bool {
 
 // netLoss returns the loss without what the observer's own line may have caused. The first baseline that fits gives
 // that part. Without any, the observer itself may be losing packets, and ok is false.
-func (r *lossReport) netLoss() (net shares, ok bool) {
-	net = r.loss.shares()
+func (r *lossReport) netLoss() (net lossShares, ok bool) {
+	net = r.loss.lossShares()
 	if r.loss.Minute.Failed == 0 || r.rules.trueLoss.any(r) {
 		return net, true
 	}
@@ -154,7 +154,7 @@ func hasCleanWitness(r *lossReport) bool { return reachesWitness(r.network, r.ob
 
 // lossElsewhere is the average share of tries that the observer loses to other colos, so that a node with a slightly
 // bad line does not find all colos lossy. Targets that it reports down do not count. A wrong answer is no loss.
-func lossElsewhere(r *lossReport) (shares, bool) {
+func lossElsewhere(r *lossReport) (lossShares, bool) {
 	var recent, minute average
 	for _, vote := range r.comparableVotes() {
 		loss := r.observer.Losses.lossOf(vote.Target)
@@ -165,7 +165,7 @@ func lossElsewhere(r *lossReport) (shares, bool) {
 			recent, minute = recent.with(loss.Recent.share()), minute.with(loss.Minute.share())
 		}
 	}
-	return shares{recent.value(), minute.value()}, recent.count > 0
+	return lossShares{recent.value(), minute.value()}, recent.count > 0
 }
 
 // comparableVotes returns the observer's votes on other colos, without uplinks that are down, or share an upstream with
@@ -209,7 +209,7 @@ func (r *lossReport) comparableVotes() []Vote {
 
 // lossOnWayBack is the loss from the uplink's colo to the observer's, in a network of two colos. A faulty line affects
 // both directions, but a faulty server only one.
-func lossOnWayBack(r *lossReport) (back shares, fits bool) {
+func lossOnWayBack(r *lossReport) (back lossShares, fits bool) {
 	n := r.network
 	if len(n.colos) != 2 {
 		return back, false
@@ -227,8 +227,8 @@ func lossOnWayBack(r *lossReport) (back shares, fits bool) {
 			}
 			fits = true
 			if !c.Blind { // otherwise its line is known to be the cause
-				theirs := r.reports[c.Observer].Losses.lossOf(t.ID).shares()
-				back = shares{max(back.recent, theirs.recent), max(back.minute, theirs.minute)}
+				theirs := r.reports[c.Observer].Losses.lossOf(t.ID).lossShares()
+				back = lossShares{max(back.recent, theirs.recent), max(back.minute, theirs.minute)}
 			}
 		}
 	}
@@ -237,9 +237,9 @@ func lossOnWayBack(r *lossReport) (back shares, fits bool) {
 
 // lossToThirdColo is none if the observer has lost next to nothing to a colo other than its own and the uplink's. That
 // colo shows a good line even if it shares an upstream with the uplink.
-func lossToThirdColo(r *lossReport) (shares, bool) {
+func lossToThirdColo(r *lossReport) (lossShares, bool) {
 	n, o := r.network, r.observer
-	return shares{}, slices.ContainsFunc(o.Sheet.Votes, func(vote Vote) bool {
+	return lossShares{}, slices.ContainsFunc(o.Sheet.Votes, func(vote Vote) bool {
 		t, known := n.Target(vote.Target)
 		if !known || t.family() != r.on.family {
 			return false

@@ -19,7 +19,6 @@ type lossWorld struct {
 	now         time.Time
 	failedShare func(from ColoIndex, to UplinkIndex) float64 // share of connections that fail
 
-	upgraded bool // see Facts.Upgraded
 	oneJudge bool // only the first node judges, and its verdicts count for all nodes
 
 	nodes []*lossNode
@@ -79,7 +78,7 @@ func (w *lossWorld) simulateSecond() {
 			w.v[c] = w.v[0]
 			continue
 		}
-		w.v[c] = Judge(w.n, Facts{Upgraded: w.upgraded, Sheets: heard, Before: w.v[c], Self: Member{w.n.colos[c].Name, w.n.colos[c].Name}, Stale: 2500 * time.Millisecond, Ramp: time.Minute, Now: w.now})
+		w.v[c] = Judge(w.n, Facts{Sheets: heard, Before: w.v[c], Self: Member{w.n.colos[c].Name, w.n.colos[c].Name}, Stale: 2500 * time.Millisecond, Ramp: time.Minute, Now: w.now})
 	}
 }
 
@@ -286,7 +285,7 @@ func TestLossThatFollowsTwice(t *testing.T) {
 		}
 		return 0
 	})
-	w.oneJudge, w.upgraded = true, true
+	w.oneJudge = true
 
 	var visited []ColoIndex
 	for range 500 {

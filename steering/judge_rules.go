@@ -54,7 +54,7 @@ type rules struct {
 
 	// The same for loss on uplinks.
 	trueLoss    tests[*lossReport] // the observer's loss elsewhere is not subtracted
-	baselines   []rule[func(*lossReport) (shares, bool)]
+	baselines   []rule[func(*lossReport) (lossShares, bool)]
 	joinsLoss   tests[*lossMajority] // this node finds an uplink lossy without waiting
 	ownLoss     tests[*move]         // the clients of a lossy uplink have not caused the loss at the next colo
 	secondFault tests[*arrival]      // they may have, but move on
@@ -162,7 +162,7 @@ var allRules = rules{
 		{"loss-inside-colo", isConfirmedInside},
 		{"clean-witness", hasCleanWitness},
 	},
-	baselines: []rule[func(*lossReport) (shares, bool)]{
+	baselines: []rule[func(*lossReport) (lossShares, bool)]{
 		{"loss-to-other-colos", lossElsewhere},
 		{"loss-on-way-back", lossOnWayBack},
 		{"clean-third-colo", lossToThirdColo},

@@ -42,13 +42,13 @@ func TestSight(t *testing.T) {
 
 		v, _ := judgeAddresses(n, nil, row.addresses, sheets...)
 		got := "trusted"
-		if s := v.trust["1"][ipv4]; s.blind {
+		if s := v.lines.trust["1"][ipv4]; s.blind {
 			got = "blind"
 		} else if s.doubtful {
 			got = "doubtful"
 		}
-		if got != row.want || v.trust["1"][ipv6].doubtful {
-			t.Errorf("it has lost %s: %s, want %s; IPv6: %+v", row.what, got, row.want, v.trust["1"][ipv6])
+		if got != row.want || v.lines.trust["1"][ipv6].doubtful {
+			t.Errorf("it has lost %s: %s, want %s; IPv6: %+v", row.what, got, row.want, v.lines.trust["1"][ipv6])
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestClockIsSetBackAfterTheStart(t *testing.T) {
 	for _, at := range []time.Duration{time.Hour, 0, time.Minute} {
 		v = Judge(siteNetwork(t), Facts{Before: v, Now: testNow.Add(at)})
 	}
-	if v.hasJustJoined() {
+	if v.lines.hasJustJoined() {
 		t.Error("the node still waits for the others")
 	}
 }

@@ -33,7 +33,7 @@ func TestOrderDoesNotMatter(t *testing.T) {
 
 // roundShares removes the rounding errors of shares, which depend on the order of a sum. It also sorts a set.
 func roundShares(v *Verdicts) *Verdicts {
-	slices.Sort(v.unread)
+	slices.Sort(v.lines.unread)
 	for u := range v.Uplinks {
 		for _, is := range []*Verdict{&v.Uplinks[u], v.Uplinks[u].forFamily(ipv4), v.Uplinks[u].forFamily(ipv6)} {
 			is.Loss = float64(float32(is.Loss))

@@ -11,7 +11,6 @@ import (
 	"leeward/cluster"
 	"leeward/cluster/probe"
 	"leeward/dnsserver"
-	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -47,7 +46,6 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 		Self:      m.self,
 		Sheets:    m.cluster.Sheets(),
 		Addresses: m.addresses(members),
-		Upgraded:  allHave(members, release.UplinkRules),
 		Pending:   m.prober.Pending,
 		Overrides: m.cluster.Overrides(),
 		Services:  services,
@@ -62,8 +60,6 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 		Ramp:      rules.Ramp,
 		Now:       m.cluster.Time().UTC(),
 		Asked:     m.contact.askedOver,
-
-		AwaitsVotes: allHave(members, release.MissingVotes),
 	}
 	verdicts := steering.Judge(in.Network, facts)
 	m.cluster.SetDigests(in.Digest, verdicts.Digest())
@@ -203,13 +199,6 @@ func (m *Monitor) addresses(members []cluster.Member) map[string][]netip.Addr {
 		of[name] = hostAddresses(list)
 	}
 	return of
-}
-
-// allHave reports whether the releases of all living members have a feature.
-func allHave(members []cluster.Member, feature int) bool {
-	return !slices.ContainsFunc(members, func(m cluster.Member) bool {
-		return m.State != cluster.Dead && m.State != cluster.Left && release.Lacks(m.Version, feature)
-	})
 }
 
 // hostAddresses returns the addresses that tell one host from others, which those of the loopback do not.
