@@ -133,7 +133,7 @@ func TestNodesHearEachOtherAgain(t *testing.T) {
 	}
 }
 
-// The test has the rows of the table above usableVotes(). Each has the votes of all observers, and the verdict on a/north.
+// Each row has the votes of all observers, and the verdict on a/north.
 func TestBlindVotes(t *testing.T) {
 	const blind, seeing = " witness:north=down", " witness:north=up"
 	n := networkWithWitnesses(t, "north", "a: north", "b: east", "c: west")
@@ -160,12 +160,11 @@ func TestBlindVotes(t *testing.T) {
 			Up, "no vote from outside the colo; 1 of 1 nodes in the colo say up; 1 blind observer left out"},
 		{"up vote of a blind node", []string{"n0@a a/north=up b/east=down" + blind, "n9@a a/north=up b/east=up" + seeing},
 			Up, "no vote from outside the colo; 2 of 2 nodes in the colo say up"},
-		{"all are blind: their votes count", []string{"n1@b a/north=down" + blind, "n2@c a/north=down" + blind},
-			Down, "2 of 2 provider groups say down: timeout"},
+		{"all are blind", []string{"n1@b a/north=down" + blind, "n2@c a/north=down" + blind}, Unknown, noVoteYet},
 		{"the vote of the seeing observer is stale", []string{"n1@b a/north=down" + blind, "n2@c~ a/north=up" + seeing},
-			Down, "1 of 1 provider groups say down: timeout" + oneNode},
+			Unknown, noVoteYet},
 		{"the seeing observer has no vote on the target", []string{"n1@b a/north=down" + blind, "n2@c b/east=up" + seeing},
-			Down, "1 of 1 provider groups say down: timeout" + oneNode},
+			Unknown, noVoteYet},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			v := judge(n, parseSheets(t, n, row.sheets)).Uplinks[0]
@@ -197,7 +196,7 @@ func parseSheets(t testing.TB, n *Network, lines []string) []Heard {
 	return list
 }
 
-// The test has the rows of the table above findIsolation(). The node that judges is n1, in most rows in colo a. While it was connected,
+// The node that judges is n1, in most rows in colo a. While it was connected,
 // it found b up and c down.
 func TestAlone(t *testing.T) {
 	const blind, seeing = " witness:north=down", " witness:north=up"
@@ -213,7 +212,7 @@ func TestAlone(t *testing.T) {
 	}{
 		{"connected", Member{"n1", "a"}, []string{"n1@a b/east=up c/west=up" + seeing, "n2@b c/west=up" + seeing}, "sees: up* up up", "c"},
 		{"blind but connected", Member{"n1", "a"}, []string{"n1@a a/north=up b/east=down c/west=down" + blind, "n2@b a/north=down c/west=up" + seeing},
-			"blind: down down up", "c"},
+			"blind: down up* up", "c"},
 		{"others are no longer heard: alone", Member{"n1", "a"}, []string{"n1@a b/east=down c/west=up" + seeing, "n2@b~ b/east=up"}, "alone sees: up* down up", "c"},
 		{"another node of the same colo does not count", Member{"n1", "a"}, []string{"n1@a c/west=up" + seeing, "n9@a c/west=down" + seeing},
 			"alone sees: up* up* up", "c"},
@@ -231,7 +230,10 @@ func TestAlone(t *testing.T) {
 		{"no vote yet", Member{"n1", "a"}, nil, "alone sees: up* up* down*", "b"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			v := Judge(n, Facts{Sheets: parseSheets(t, n, row.sheets), Before: company, Self: row.self, Stale: time.Second, Now: testNow.Add(time.Minute)})
+			f := Facts{Sheets: parseSheets(t, n, row.sheets), Before: company, Self: row.self, Stale: time.Second}
+			f.Now = testNow.Add(time.Minute)
+			f.Before, f.Now = Judge(n, f), f.Now.Add(afterReconnect) // a node prefers its own colo only after a while
+			v := Judge(n, f)
 			got := map[bool]string{true: "blind:", false: "sees:"}[v.Blind]
 			if v.Alone != "" {
 				got = v.Alone + " " + got

@@ -81,12 +81,6 @@ func TestUpstreamWithoutPeers(t *testing.T) {
 	if is := v.Uplinks[0]; is.State != Down || is.Reason != want || v.Upstreams[0].State != UpstreamFailing {
 		t.Errorf("a is %s (%s), north is %s", is.State, is.Reason, v.Upstreams[0].State)
 	}
-
-	heard[5].Losses.IgnoresBorders = true
-	want = "3 of 5 provider groups say down, but east alone would explain it"
-	if is := judge(n, heard).Uplinks[0]; is.State != Up || is.Reason != want {
-		t.Errorf("with release 0.2, a is %s (%s)", is.State, is.Reason)
-	}
 }
 
 // Observers compare their loss with that to a third upstream. If that one is down, they still find loss.

@@ -68,12 +68,6 @@ func TestWrongAnswersAreNotBlamedOnUpstreams(t *testing.T) {
 				t.Errorf("%s: isp is %s: %s", detail, v.Upstreams[0].State, v.Upstreams[0].Reason)
 			}
 		}
-
-		for _, earlier := range []*Losses{nil, {IgnoresBorders: true}} {
-			if judge(nil, detail, earlier).Digest() != judge(nil, "timeout", earlier).Digest() {
-				t.Errorf("%s: the verdicts differ from those of an earlier release", detail)
-			}
-		}
 	}
 }
 

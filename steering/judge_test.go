@@ -108,8 +108,8 @@ func TestJudgeFamilies(t *testing.T) {
 	}{
 		{[3]VoteState{VoteUp, VoteUp, VoteUp}, Up, "10.0.0.1: 1 of 1 provider groups say up"},
 		{[3]VoteState{VoteDown, VoteUp, VoteUp}, AtRisk, "10.0.0.1: 1 of 1 provider groups say down"},
-		{[3]VoteState{VoteDown, VoteDown, VoteUp}, Down, "10.0.0.1: 1 of 1 provider groups say down"},
-		{[3]VoteState{VoteUp, VoteUp, VoteDown}, Down, "2001:db8::1: 1 of 1 provider groups say down"},
+		{[3]VoteState{VoteDown, VoteDown, VoteUp}, Down, "IPv4 only: 10.0.0.1: 1 of 1 provider groups say down"},
+		{[3]VoteState{VoteUp, VoteUp, VoteDown}, Down, "IPv6 only: 2001:db8::1: 1 of 1 provider groups say down"},
 		{[3]VoteState{VoteUp, VoteLossy, VoteUp}, AtRisk, "10.0.0.2: 1 of 1 provider groups say lossy"},
 	} {
 		sheet := &Sheet{Observer: "n1", Colo: "b"}

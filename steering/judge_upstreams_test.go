@@ -71,19 +71,17 @@ func TestJudgeUpstreams(t *testing.T) {
 	}
 }
 
-// While a node of release 0.1 is in the cluster, its rule applies: 60 % are enough, and no colo is ignored.
+// A node of release 0.1 reports no losses. Its votes count like all others.
 func TestUpstreamAmongReleasedNodes(t *testing.T) {
 	n := demo(t)
-	heard := withLosses(allVote(n, "lhr/northway", "iad/northway"))
-	for _, row := range []struct {
-		released bool
-		want     UpstreamState
-	}{{false, UpstreamUp}, {true, UpstreamFailing}} {
-		if row.released {
-			heard[3].Losses = nil
-		}
-		if got := judge(n, heard).Upstreams[0].State; got != row.want {
-			t.Errorf("a released node is heard: %v; northway is %s, want %s", row.released, got, row.want)
+	for down, want := range map[string]UpstreamState{
+		"lhr/northway iad/northway":              UpstreamUp,
+		"lhr/northway iad/northway ams/northway": UpstreamFailing,
+	} {
+		heard := withLosses(allVote(n, strings.Fields(down)...))
+		heard[3].Losses = nil
+		if got := judge(n, heard).Upstreams[0].State; got != want {
+			t.Errorf("without %s, northway is %s, want %s", down, got, want)
 		}
 	}
 }
@@ -102,12 +100,14 @@ func TestUpstreamReasons(t *testing.T) {
 	}{
 		{0, nil, false, UpstreamUp, "0 of 3 uplinks down"},
 		{time.Second, all[1:2], false, UpstreamUp, "1 of 3 uplinks down"},
-		{2 * time.Second, all[1:], false, UpstreamFailing, "lhr, iad down since 03:04:06, seen by 4 of 4 provider groups"},
+		{2 * time.Second, all, false, UpstreamFailing,
+			"lhr, iad, ams/northway down since 03:04:06, seen by 4 of 4 provider groups"},
 		{3 * time.Second, append(all, "sin/transpac"), false, UpstreamFailing,
 			"lhr, iad, ams/northway down since 03:04:06, seen by 4 of 4 provider groups; 1 of 6 down at other upstreams"},
 		{time.Minute, all, true, UpstreamDrained, "upstream:northway drained by op@ns1 (works); measured failing: " +
 			"lhr, iad, ams/northway down since 03:04:06, seen by 4 of 4 provider groups"},
-		{2 * time.Minute, all[:2], false, UpstreamFailing, "lhr, ams/northway down since 03:04:06, seen by 4 of 4 provider groups"},
+		{2 * time.Minute, all, false, UpstreamFailing,
+			"lhr, iad, ams/northway down since 03:04:06, seen by 4 of 4 provider groups"},
 		{3 * time.Minute, nil, false, UpstreamUp, "0 of 3 uplinks down; failed 03:04:06 to 03:07:05: lhr, iad, ams/northway"},
 		{26 * time.Hour, nil, false, UpstreamUp,
 			"0 of 3 uplinks down; failed 2026-01-02 03:04:06 to 2026-01-02 03:07:05: lhr, iad, ams/northway"},

@@ -123,10 +123,6 @@ func TestDownVotesThatHelp(t *testing.T) {
 			[]string{"n1@b a/north=down c/west=up", "n2@c b/east=up" + seeing, "n0@a a/north=up c/west=up" + seeing},
 			[]string{"n1@b a/north=down c/west=down" + blind, "n2@c b/east=up" + seeing, "n0@a a/north=up c/west=up" + seeing},
 			"a/north", Down, Up},
-		{"the first vote of one that sees: the blind are heard no more, and inside a tie says up",
-			[]string{"n1@b a/north=down" + blind, "n0@a a/north=up" + blind},
-			[]string{"n1@b a/north=down" + blind, "n0@a a/north=up" + blind, "n9@a a/north=down b/east=up" + seeing},
-			"a/north", Down, Up},
 	} {
 		was := judge(n, parseSheets(t, n, row.before)).Uplinks[n.uplinkNamed(t, row.uplink)]
 		is := judge(n, parseSheets(t, n, row.after)).Uplinks[n.uplinkNamed(t, row.uplink)]
@@ -135,11 +131,11 @@ func TestDownVotesThatHelp(t *testing.T) {
 		}
 	}
 	// An uplink is no longer at risk if failures elsewhere show that its upstream was not the cause.
-	d := demo(t)
-	few := judge(d, allVote(d, "lhr/northway", "iad/northway")).Uplinks[0].State
-	more := judge(d, allVote(d, "lhr/northway", "iad/northway", "sin/transpac", "nrt/transpac", "nrt/eastlink")).Uplinks[0].State
+	d := network(t, "a: north", "b: north", "c: north", "d: north", "e: u1", "f: u2", "g: u3", "h: u4", "i: u5")
+	few := judge(d, allVote(d, "b/north", "c/north", "d/north")).Uplinks[0].State
+	more := judge(d, allVote(d, "b/north", "c/north", "d/north", "e/u1", "f/u2")).Uplinks[0].State
 	if few != AtRisk || more != Up {
-		t.Errorf("ams/northway is %s, then %s", few, more)
+		t.Errorf("a/north is %s, then %s", few, more)
 	}
 }
 

@@ -25,9 +25,6 @@ func (s *reference) behindBadBorder(colo string, t Target) bool {
 // findBadBorders looks at the border of each upstream, in each family, unless an older release is in the cluster.
 func (s *reference) findBadBorders() {
 	s.badBorders = map[bool][]string{}
-	if s.legacy || slices.ContainsFunc(s.f.Sheets, func(h Heard) bool { return s.fresh(h) && h.Losses.IgnoresBorders }) {
-		return
-	}
 
 	sorted := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 	for _, is4 := range []bool{true, false} {

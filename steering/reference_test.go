@@ -16,7 +16,6 @@ type reference struct {
 	n *Network
 	f Facts
 
-	legacy     bool // a node of release 0.1 is in the cluster
 	alone      string
 	badBorders map[bool][]string // upstreams, by whether the family is IPv4
 
@@ -128,9 +127,6 @@ func (s *reference) isCleanVote(v Vote) bool {
 // node reaches well. At least one of these witnesses must have answered it in the last minute.
 func (s *reference) hasLossyLine(sheet *Sheet) bool {
 	h := s.f.Sheets[slices.IndexFunc(s.f.Sheets, func(h Heard) bool { return h.Sheet == sheet })]
-	if s.legacy || h.Losses == nil {
-		return false
-	}
 
 	targets, answering := 0, 0
 	for _, v := range sheet.Votes {
@@ -158,7 +154,7 @@ func (s *reference) hasLossyLine(sheet *Sheet) bool {
 // elsewhere reaches one of them from outside.
 func (s *reference) hasLostBoth(sheet *Sheet) bool {
 	colos, _, targets, witnesses := s.reachedByObserver(sheet)
-	if s.legacy || len(s.n.colos) != 3 || len(colos) != 2 || targets+witnesses > 0 {
+	if len(s.n.colos) != 3 || len(colos) != 2 || targets+witnesses > 0 {
 		return false
 	}
 	for _, h := range s.f.Sheets {
@@ -233,7 +229,7 @@ func (s *reference) isIgnored(sheet *Sheet, t Target) bool {
 	return s.isBlind(sheet)
 }
 
-func (s *reference) connected() bool { return !s.legacy && s.alone == "" }
+func (s *reference) connected() bool { return s.alone == "" }
 
 func (s *reference) fresh(h Heard) bool { return h.Age <= s.f.Stale }
 
@@ -285,27 +281,20 @@ func (s *reference) limitChanges(changes *[]time.Time, from, to int) int {
 
 // judge computes the next verdicts.
 func (s *reference) judge(f Facts) {
-	s.f, s.legacy, s.alone = f, true, ""
+	s.f = f
+	s.f.Sheets = util.Map(f.Sheets, Heard.withLosses)
 	s.forgetDeadWitnesses()
-	for _, h := range f.Sheets {
-		s.legacy = s.legacy && !s.fresh(h)
-	}
-	for _, h := range f.Sheets {
-		s.legacy = s.legacy || s.fresh(h) && h.Losses == nil
-	}
 	s.alone = s.isolation()
 	s.findBadBorders()
 	s.previous, s.verdicts = s.verdicts, map[string]*refVerdict{}
 	for u := range s.n.uplinks {
 		s.verdicts[fmt.Sprint(u)] = s.judgeUplink(u, "")
-		if !s.legacy && len(s.targets(u, "IPv4")) > 0 && len(s.targets(u, "IPv6")) > 0 {
+		if len(s.targets(u, "IPv4")) > 0 && len(s.targets(u, "IPv6")) > 0 {
 			s.verdicts[fmt.Sprint(u, " IPv4")] = s.judgeUplink(u, "IPv4")
 			s.verdicts[fmt.Sprint(u, " IPv6")] = s.judgeUplink(u, "IPv6")
 		}
 	}
-	if !s.legacy {
-		s.judgeLosses()
-	}
+	s.judgeLosses()
 	s.judgeUpstreams()
 	for _, v := range s.verdicts {
 		for _, o := range f.Overrides {
@@ -372,6 +361,13 @@ func describeVerdicts(v *Verdicts) (lines []string) {
 	return append(lines, fmt.Sprint("finds lossy ", v.FindsLossy()))
 }
 
+// inReference has the rules that the reference models. The simulated worlds test the others.
+var inReference = rulesWithout(
+	"lost-heartbeats", "loses-everywhere", "family-lost-both-colos", "votes-rise-slowly", "lossy-path",
+	"missing-vote", "unreached-uplink", "one-unsteady-observer", "changes-while-alone", "ramp-only-after-move",
+	"loss-inside-colo", "clean-third-colo", "learns-loss", "no-way-back", "third-colo",
+)
+
 // judgeBoth runs Judge and the reference through the history of a random world.
 func judgeBoth(t *testing.T, seed uint64) {
 	w := newWorld(seed)
@@ -380,7 +376,7 @@ func judgeBoth(t *testing.T, seed uint64) {
 	for step := range 30 {
 		f := w.nextFacts(v)
 		s.judge(f)
-		v = Judge(w.n, f)
+		v = judgeBy(inReference, w.n, f)
 		if got, want := describeVerdicts(v), s.describe(); !slices.Equal(got, want) {
 			for i := range got {
 				if got[i] != want[i] {

@@ -26,7 +26,7 @@ func (s *reference) count(name string, explained map[int]bool) (through, elsewhe
 	through.colos, elsewhere.colos = map[string]bool{}, map[string]bool{}
 	for u := range s.n.uplinks {
 		is := s.verdicts[fmt.Sprint(u)]
-		known := s.legacy || s.upstreams[name] != nil && s.upstreams[name].failing
+		known := s.upstreams[name] != nil && s.upstreams[name].failing
 		if explained[u] || is.measured == Unknown || s.failedByItself(s.name(u)) || is.measured == Down && is.stale && !known {
 			continue
 		}
@@ -55,7 +55,7 @@ func (s *reference) failedByItself(colo string) bool {
 			}
 		}
 	}
-	return !s.legacy && of > 1 && down == of
+	return of > 1 && down == of
 }
 
 // isFailing reports whether an upstream is failing. Its uplinks must be down in at least two colos, and at least two more must be down
@@ -63,9 +63,6 @@ func (s *reference) failedByItself(colo string) bool {
 func (s *reference) isFailing(through, elsewhere refCount) bool {
 	healthy := through.of - through.down
 	enough := through.down-healthy >= 2
-	if s.legacy {
-		enough = through.down*100 >= through.of*60
-	}
 	return len(through.colos) >= 2 && enough && through.down*elsewhere.of >= 2*elsewhere.down*through.of
 }
 
