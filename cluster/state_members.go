@@ -43,11 +43,9 @@ type Member struct {
 	// OtherNotes reports whether the digest of notes in the member's last heartbeat differs from this node's digest.
 	// After the nodes have exchanged notes, it remains true until the next heartbeat.
 	OtherNotes bool
-	// TellsLosses is false for nodes of release 0.1, which do not send their losses. Rules that need losses apply only
-	// when all members send them.
+	// TellsLosses is false for nodes of release 0.1, which do not send their losses.
 	TellsLosses bool
-	// IgnoresBorders is true for nodes of release 0.2. While the cluster has such a node, no node finds loss at the
-	// border of an upstream.
+	// IgnoresBorders is true for nodes of release 0.2. They do not look for loss at the border of an upstream.
 	IgnoresBorders bool
 }
 

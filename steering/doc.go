@@ -9,8 +9,7 @@
 //  3. judge: from votes to verdicts. Start at Judge in judge.go.
 //  4. choose: from verdicts and a client to an answer. Start at Reach.Choose in choose.go.
 //
-// To learn why an address is down, read judge.go, judge_services.go (which addresses are judged), judge_trust.go (whose
-// votes count), judge_quorum.go (how they are counted) and judge_history.go (how earlier verdicts delay a change).
+// To learn why an address is down, read Judge, which has five stages, and judge_rules.go, which lists their rules.
 //
 // The package is pure: it opens no file, reads no clock, takes no lock and starts no goroutine. Equal values give
 // equal verdicts on every node.

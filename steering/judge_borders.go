@@ -161,7 +161,8 @@ func hasBadBorder(n *Network, upstream string, paths []path) bool {
 	}
 
 	in, out := into.groups(limit), outOf.groups(limit)
-	if !mostlyBad(in, "") || len(out) > 0 && !mostlyBad(out, "") {
+	wayOutWorks := len(out) > 0 && !mostlyBad(out, "")
+	if !mostlyBad(in, "") || wayOutWorks {
 		return false
 	}
 

@@ -167,7 +167,8 @@ func allocate(v *Verdicts, input allocationInput, before *allocation) *allocatio
 	p.steps, demand = distribute(input, rooms)
 	if slices.ContainsFunc(input.shed, func(shed uint8) bool { return shed > 0 }) {
 		for c, shed := range input.shed {
-			if rooms[c].keptSlices = Slices - shed; shed > 0 {
+			rooms[c].keptSlices = Slices - shed
+			if shed > 0 {
 				rooms[c].maxDemand = min(rooms[c].maxDemand, demand[c]*float64(Slices-shed)/Slices)
 			}
 		}

@@ -81,7 +81,11 @@ func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
 	}
 
 	if answered+silent == 0 {
-		return v != nil && v.answers && (v.Measured > Up || v.Lossy || v.Loss > 0)
+		if v == nil {
+			return false
+		}
+		wasFailing := v.Measured > Up || v.Lossy || v.Loss > 0
+		return v.answers && wasFailing
 	}
 	return answered >= silent
 }

@@ -62,7 +62,9 @@ func (v *Verdict) grade() gradeSet {
 	if v.Ramp.Active() {
 		g |= ramping
 	}
-	if v.Turning || v.Stale || v.unreached || v.State == AtRisk || v.Ramp.Active() {
+	isChanging := v.Turning || v.Ramp.Active()
+	isUnsure := v.Stale || v.unreached || v.State == AtRisk
+	if isChanging || isUnsure {
 		g |= unsettled
 	}
 	return g
@@ -111,7 +113,8 @@ func newGradeTable(v *Verdicts, f family) (g gradeTable) {
 		g.undrained = g.undrained || !v.Uplinks[u].undrained.IsZero()
 	}
 
-	if g.points = v.index.points; len(v.Services) == 0 {
+	g.points = v.index.points
+	if len(v.Services) == 0 {
 		return g
 	}
 

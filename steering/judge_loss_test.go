@@ -242,8 +242,8 @@ func TestReturnAfterLoss(t *testing.T) {
 	}
 }
 
-// If the clients of a lossy colo cause loss in the colo that receives them, they go back. For ten minutes, this loss does not move them
-// again.
+// If the clients of a lossy colo cause loss in the colo that receives them, they go back. Each time, they stay
+// longer before this loss moves them again.
 func TestClientsThatBringTheLoss(t *testing.T) {
 	n := demo(t)
 	var w *lossWorld
@@ -266,12 +266,17 @@ func TestClientsThatBringTheLoss(t *testing.T) {
 		}
 		was = is
 	}
-	if len(moved) != 2 || moved[1]-moved[0] < 600 {
-		t.Errorf("the clients of lhr left after %v s; want twice, ten minutes apart", moved)
+	if len(moved) < 2 || len(moved) > 5 {
+		t.Errorf("the clients of lhr left after %v s; want two to five times", moved)
+	}
+	for i := 2; i < len(moved); i++ {
+		if 2*(moved[i]-moved[i-1]) < 3*(moved[i-1]-moved[i-2]) {
+			t.Errorf("the clients of lhr left after %v s; want each pause to be half as long again", moved)
+		}
 	}
 }
 
-// Once all nodes run 0.5, such clients move on once. If the loss follows them again, they go back.
+// Such clients move on once. If the loss follows them again, they go back.
 func TestLossThatFollowsTwice(t *testing.T) {
 	n := network(t, "ams: northway", "lhr: eastlink", "iad: transpac", "sjc: westnet", "sin: southnet")
 	var w *lossWorld

@@ -94,14 +94,17 @@ func (b *basis) changesSince(old *basis) (targets map[TargetID]bool, buckets [Bu
 // addDifferences adds the targets on which two lists of votes differ. If the lists are not sorted, it may also add
 // other targets.
 func addDifferences(targets map[TargetID]bool, a, b []Vote) {
-	for len(a)+len(b) > 0 {
+	for len(a) > 0 && len(b) > 0 {
 		switch {
-		case len(a) > 0 && len(b) > 0 && a[0] == b[0]:
+		case a[0] == b[0]:
 			a, b = a[1:], b[1:]
-		case len(b) == 0 || len(a) > 0 && a[0].Target < b[0].Target:
+		case a[0].Target < b[0].Target:
 			targets[a[0].Target], a = true, a[1:]
 		default:
 			targets[b[0].Target], b = true, b[1:]
 		}
+	}
+	for _, rest := range slices.Concat(a, b) {
+		targets[rest.Target] = true
 	}
 }

@@ -280,7 +280,8 @@ func (n *Network) AssignBuckets(r *Roster, f *Facts, present *[Buckets]bool) (mi
 		}
 
 		mine[bucket] = slices.ContainsFunc(chooseObservers(candidates, bucket, wanted), func(c bucketCandidate) bool {
-			return c.Sheet.Observer == f.Self.Name || present[bucket] && !r.probedBy(c.Heard, uint8(bucket))
+			hasNotTakenOver := present[bucket] && !r.probedBy(c.Heard, uint8(bucket))
+			return c.Sheet.Observer == f.Self.Name || hasNotTakenOver
 		})
 	}
 	return mine
@@ -310,12 +311,14 @@ func chooseObservers(list []bucketCandidate, bucket, wanted int) []bucketCandida
 				}
 			}
 
-			if shared < least || shared == least && list[i].weight > list[best].weight {
+			winsTie := shared == least && list[i].weight > list[best].weight
+			if shared < least || winsTie {
 				best, least = i, shared
 			}
 		}
 
-		if list[at], list[best] = list[best], list[at]; !list[at].gaps[bucket] {
+		list[at], list[best] = list[best], list[at]
+		if !list[at].gaps[bucket] {
 			able++
 		}
 		if able == wanted {

@@ -311,9 +311,9 @@ func (v *Verdicts) IsDown(n *Network, id TargetID) bool {
 		return false
 	}
 
-	// A restored verdict does not say which targets are down.
 	_, down := verdict.confirmed[id]
-	return down || len(verdict.confirmed) == 0 && verdict.Measured == Down
+	isRestoredDown := len(verdict.confirmed) == 0 && verdict.Measured == Down // it does not say which targets are
+	return down || isRestoredDown
 }
 
 // Suppose returns the verdicts as they would be if some uplinks were down and others drained. If that makes an upstream
@@ -440,7 +440,7 @@ func (v *Verdicts) AllServices() iter.Seq[*ServiceVerdict] {
 		listed := v.Services
 		for i := range v.ServiceCount() {
 			var next *ServiceVerdict
-			if v.index.buckets == nil || len(listed) > 0 && listed[0].ID == v.index.roster.services[i].ID {
+			if v.index.buckets == nil || beginsWith(listed, v.index.roster.services[i].ID) {
 				next, listed = &listed[0], listed[1:]
 			} else {
 				s := &v.index.roster.services[i]
@@ -476,12 +476,16 @@ func (v *Verdicts) TroubledServices() iter.Seq[*ServiceVerdict] {
 
 func (v *Verdict) isTroubled() bool { return v.State > Up || v.Ramp.Active() || v.unreached }
 
+func beginsWith(list []ServiceVerdict, id TargetID) bool { return len(list) > 0 && list[0].ID == id }
+
 // Unprobed counts the checked services on which no node has voted since a time, and returns one as an example. It omits
 // hosts without an address, which have nothing to probe.
 func (v *Verdicts) Unprobed(since time.Time) (count int, example Service) {
 	probed := func(s *Service) bool { return s.Check != "" && v.flaws[s.ID]&NoAddress == 0 }
 	lacksVote := func(v *Verdict) bool {
-		return v.Measured == Unknown && v.Since.Before(since) || v.Stale && v.Seen.Before(since)
+		hasNeverHadOne := v.Measured == Unknown && v.Since.Before(since)
+		hasLostAll := v.Stale && v.Seen.Before(since)
+		return hasNeverHadOne || hasLostAll
 	}
 
 	for i := range v.Services {
@@ -603,8 +607,9 @@ func (v *Verdicts) Returning() *Verdicts {
 // Sliced reports whether a region's clients may be split between colos. This happens during a ramp or a partial drain,
 // and while a colo is full.
 func (v *Verdicts) Sliced() bool {
-	return v.gradeTables[ipv4].ramping || v.gradeTables[ipv6].ramping || v.partial != nil ||
-		v.allocation != nil && v.allocation.splitsRegions
+	isRamping := v.gradeTables[ipv4].ramping || v.gradeTables[ipv6].ramping
+	isFull := v.allocation != nil && v.allocation.splitsRegions
+	return isRamping || v.partial != nil || isFull
 }
 
 // ChoosesLike reports whether v and w lead to the same answers for all clients. It may return false even if they do.
@@ -612,9 +617,11 @@ func (v *Verdicts) ChoosesLike(w *Verdicts) bool {
 	if v == nil || w == nil {
 		return v == w
 	}
-	if v.network != w.network || v.homeColo != w.homeColo || v.allocation != w.allocation ||
-		len(v.Services) != len(w.Services) || v.Blind != w.Blind ||
-		!slices.EqualFunc(v.partial, w.partial, func(a, b partialDrain) bool { return a.count == b.count }) {
+	sameTargets := v.network == w.network && len(v.Services) == len(w.Services)
+	sameLine := v.homeColo == w.homeColo && v.Blind == w.Blind
+	sameCount := func(a, b partialDrain) bool { return a.count == b.count }
+	sameShares := v.allocation == w.allocation && slices.EqualFunc(v.partial, w.partial, sameCount)
+	if !sameTargets || !sameLine || !sameShares {
 		return false
 	}
 
@@ -639,8 +646,11 @@ func (v *Verdicts) ChoosesLike(w *Verdicts) bool {
 }
 
 func (c *serviceIndex) looksLike(d *serviceIndex) bool {
-	return c.buckets == nil && d.buckets == nil || c.roster == d.roster && c.sitesFrom == d.sitesFrom &&
-		slices.EqualFunc(c.buckets, d.buckets, func(v, w Verdict) bool { return v.looksLike(&w) })
+	if c.buckets == nil && d.buckets == nil {
+		return true
+	}
+	sameServices := c.roster == d.roster && c.sitesFrom == d.sitesFrom
+	return sameServices && slices.EqualFunc(c.buckets, d.buckets, func(v, w Verdict) bool { return v.looksLike(&w) })
 }
 
 // looksLike reports whether two verdicts lead to the same extended error in an answer (RFC 8914).
@@ -681,12 +691,13 @@ func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []
 	}
 
 	isLocal := func(c Counted) bool { return c.fromItself && c.isBad() && !c.doubted }
+	uplinkAnswers := v.answers && v.failure == 0
 	return append(list, Remembered{
 		Uplink:      uplink,
 		Service:     service,
 		Measured:    v.Measured,
 		Lossy:       v.losesRequests() && service != 0,
-		Local:       slices.ContainsFunc(v.Votes, isLocal) || v.answers && v.failure == 0,
+		Local:       slices.ContainsFunc(v.Votes, isLocal) || uplinkAnswers,
 		Since:       v.Since,
 		Seen:        v.Seen.Truncate(time.Minute),
 		Company:     v.lastConnected.measured,

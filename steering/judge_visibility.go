@@ -213,7 +213,8 @@ func (in *input) isReachedWell(t Target) bool {
 		vote, ok := h.voteOn(t.ID)
 		isOutside := h.Sheet.Colo != in.network.ColoName(t.Uplink)
 		losesNothing := vote.isClean() && h.Losses.lossOf(t.ID).Recent.Failed == 0
-		return ok && h.isRecent() && isOutside && (vote.answered() || losesNothing)
+		reaches := ok && (vote.answered() || losesNothing)
+		return h.isRecent() && isOutside && reaches
 	})
 }
 

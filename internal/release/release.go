@@ -33,10 +33,8 @@ const (
 	Deletions     = 5 // "a deleted zone stays deleted"
 	StoredPrivacy = 5 // "stays private"
 	StrictUndo    = 5 // "an undo compares NS, SOA and TTLs"
-	UplinkRules   = 5 // "the new rules for uplinks"
 
 	Drills       = 6 // "`leeward drill`"; disguise: notification.Sender.skipDrills
-	MissingVotes = 6 // "a missing vote can still end a down verdict"
 	PageSettings = 6 // "`timeout=` or `redirects=`"
 	Sync         = 6 // "`leeward sync`"
 )

@@ -192,6 +192,8 @@ type Vote struct {
 	Fresh    bool   `json:"fresh"`    // recent enough to count
 	Blind    bool   `json:"blind"`    // the observer reaches no other colo: its down votes there do not count
 	Falls    int    `json:"falls"`    // remembered failures; each doubles the time to be up again
+
+	SetAside string `json:"set_aside,omitempty"` // the rule by which a fresh vote does not count
 }
 
 // Upstream is the verdict on an upstream.

@@ -335,6 +335,9 @@ func printVotes(t *Table, votes []api.Vote) {
 		if v.Blind {
 			age += ", blind"
 		}
+		if v.SetAside != "" {
+			age += ", set aside by " + v.SetAside
+		}
 		t.Row("  "+v.Observer, v.State, age, v.Address+" "+v.Detail)
 	}
 }

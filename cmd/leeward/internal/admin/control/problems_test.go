@@ -72,7 +72,7 @@ func TestReleaseWithoutBordersIsNoted(t *testing.T) {
 	f := &api.Findings{}
 	disagreements(f, []cluster.Member{{Name: "ns1", State: cluster.Alive, TellsLosses: true, IgnoresBorders: true}})
 	got := f.ByLevel()
-	if len(got) != 1 || !strings.Contains(got[0].Text, "on ns1: until all are upgraded, loss at the border") || api.Wrong(got) {
+	if len(got) != 1 || !strings.Contains(got[0].Text, "on ns1: it does not notice loss at the border") || api.Wrong(got) {
 		t.Errorf("%+v", got)
 	}
 }

@@ -108,7 +108,7 @@ func tenth(x float64) float64 { return math.Round(10*x) / 10 }
 func vote(c steering.Counted, probed string) api.Vote {
 	return api.Vote{Observer: c.Observer, Colo: c.Colo, Address: probed,
 		State: c.Vote.State.String(), Up: c.Vote.State != steering.VoteDown, Detail: c.Vote.Detail,
-		Age: util.Seconds(c.Age), Fresh: c.Fresh, Blind: c.Blind, Falls: int(c.Vote.Falls)}
+		Age: util.Seconds(c.Age), Fresh: c.Fresh, Blind: c.Blind, Falls: int(c.Vote.Falls), SetAside: c.SetAside}
 }
 
 func upstreams(n *steering.Network, v *steering.Verdicts) []api.Upstream {
