@@ -209,7 +209,8 @@ func (h *history) measures() bool {
 	case h.down():
 		return h.score.points > 0 && h.failures < h.rules.fall && h.score.passes < passesAfterDown
 	}
-	return h.score.points > 0 || h.score.lost && !h.score.isOver()
+	lossGoesOn := h.score.lost && !h.score.isOver()
+	return h.score.points > 0 || lossGoesOn
 }
 
 func (h *history) count(p pendingProbe, now time.Time) {
@@ -251,7 +252,9 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	case isLimit:
 		h.score.passes = 0
 	case p.outcome == failed, p.outcome == delayed:
-		h.score.lose(h.failures > min(h.rules.fall, 3) || h.score.isUnbroken() && h.losses.lost&0b1111 != 0, now)
+		failsInARow := h.failures > min(h.rules.fall, 3)
+		losesInARow := h.score.isUnbroken() && h.losses.lost&0b1111 != 0
+		h.score.lose(failsInARow || losesInARow, now)
 	default:
 		h.score.pass(now)
 	}
@@ -320,7 +323,10 @@ func (w *window) isLossy() bool {
 // loss was already heavy.
 func (w *window) isHeavy(was bool) bool {
 	lost := bits.OnesCount32(w.lost)
-	return lost >= 11 || was && lost >= 8
+	if was {
+		return lost >= 8
+	}
+	return lost >= 11
 }
 
 // isClean reports whether the window is full and less than 10 % of its probes were lost.
@@ -380,7 +386,8 @@ func (h *history) updateVote(state steering.VoteState, now time.Time) {
 	// If a target that is down has worked or answered in between, this is a new failure. It gets a new time, so that it
 	// can be compared with failures of other hosts at the same time. For a young, disputed vote, one success is enough.
 	next := h.nextDetail(changed)
-	answered := !h.vote.Silent() || h.disputed && h.failures == 1 && !h.downFor(recentPeriod, now)
+	hasWorkedOnce := h.disputed && h.failures == 1 && !h.downFor(recentPeriod, now)
+	answered := !h.vote.Silent() || hasWorkedOnce
 	isNew := (h.vote.Cause == 0 && next.cause != 0) || (answered && next == timeout)
 	if h.rules.scored && state == steering.VoteDown && !changed && isNew {
 		h.vote.Since = now.UTC().Truncate(time.Millisecond)
@@ -403,8 +410,8 @@ func (h *history) mayChangeSoon(now time.Time) bool {
 	case steering.VoteUp:
 		return h.failures >= 2 || h.score.isShaky(now)
 	case steering.VoteLossy:
-		return h.failures >= 4 ||
-			h.score.points > 0 && h.score.passes < passesAfterDown && h.losses.isHeavy(h.vote.Turning)
+		stillLoses := h.score.points > 0 && h.score.passes < passesAfterDown
+		return h.failures >= 4 || (stillLoses && h.losses.isHeavy(h.vote.Turning))
 	default:
 		return 2*h.passes >= h.successesToRise(now)
 	}
@@ -413,7 +420,10 @@ func (h *history) mayChangeSoon(now time.Time) bool {
 // changeState sets h.vote.State, and updates the fields that depend on the new value.
 func (h *history) changeState(state steering.VoteState, now time.Time) {
 	v := &h.vote
-	wasDown := h.voted && v.State == steering.VoteDown || !h.voted && h.presumed
+	wasDown := h.presumed
+	if h.voted {
+		wasDown = v.State == steering.VoteDown
+	}
 	v.State, v.Since, v.Doubt = state, now.UTC().Truncate(time.Millisecond), 0
 	if wasDown && state == steering.VoteUp && h.overruled && h.fallMemory.falls > 0 {
 		h.fallMemory.falls, h.forgiven = h.fallMemory.falls-1, true // it must not delay the end of a real failure
@@ -476,10 +486,12 @@ func (h *history) wasBlip() bool {
 func (h *history) nextDetail(changed bool) failure {
 	v := &h.vote
 	down := v.State == steering.VoteDown
+	hasPassedOften := max(h.score.passes, h.passes) >= passesAfterDown
+	outageHasEnded := h.passes >= passesAfterOutage && !h.sporadic
 	switch {
 	case v.State == steering.VoteUp && h.failures < 2, down && v.Turning:
 		return failure{}
-	case down && (max(h.score.passes, h.passes) >= passesAfterDown || h.passes >= passesAfterOutage && !h.sporadic):
+	case down && (hasPassedOften || outageHasEnded):
 		return failure{}
 	case v.State == steering.VoteLossy && !changed && h.failures < 2 && h.score.isMending(v.Cause == 0):
 		return failure{}

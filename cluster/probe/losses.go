@@ -229,7 +229,11 @@ func (s *lossScore) isOver() bool {
 // steering.ProbesToMend probes. was is the previous result. If was is true, two losses are allowed.
 func (s *lossScore) isMending(was bool) bool {
 	lost := bits.OnesCount32(s.recent & (1<<steering.ProbesToMend - 1))
-	return s.points > 0 && (lost <= 1 || was && lost <= 2)
+	allowed := 1
+	if was {
+		allowed = 2
+	}
+	return s.points > 0 && lost <= allowed
 }
 
 // isUnbroken reports whether the last four probes were lost. If some of them have failed, that is an outage.

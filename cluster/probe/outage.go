@@ -98,7 +98,8 @@ func (s *scheduler) shareOutage(at hostPort, r result, since, now time.Time) {
 	o := &outage{}
 	for _, w := range s.scheduled {
 		h := w.history
-		if s.portOf(w) != at || !w.check.waits || h.down() && h.failingSince.Before(since) {
+		failedEarlier := h.down() && h.failingSince.Before(since)
+		if s.portOf(w) != at || !w.check.waits || failedEarlier {
 			continue
 		}
 

@@ -182,7 +182,8 @@ func (p *Prober) Assign(a Assignment) {
 			if before.Silent() {
 				w.history.silentSince = before.Since
 			}
-			if (troubled || len(p.watches) == 0) && w.isService() && a.Lossy != nil && a.Lossy(t) {
+			lacksOwnEvidence := troubled || len(p.watches) == 0
+			if lacksOwnEvidence && w.isService() && a.Lossy != nil && a.Lossy(t) {
 				now := p.now().UTC().Truncate(time.Millisecond)
 				w.vote = steering.Vote{Target: t.ID, State: steering.VoteLossy, Since: now}
 				failureIn(before).putInto(&w.vote)
@@ -383,7 +384,8 @@ func (p *Prober) setUnable(w *watch, unable bool) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if w.unable = unable; unable && !w.voted {
+	w.unable = unable
+	if unable && !w.voted {
 		p.announce(w.target.ID)
 	}
 }
@@ -471,7 +473,8 @@ func (s *scheduler) dropVote(w *watch) {
 func (p *Prober) setVote(w *watch, v steering.Vote, voted bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if w.vote, w.voted = v, voted; p.watches[w.target.ID] != w {
+	w.vote, w.voted = v, voted
+	if p.watches[w.target.ID] != w {
 		return false
 	}
 

@@ -414,7 +414,8 @@ func (s *scheduler) countForVote(p probe, a reply, e finishedProbe, now time.Tim
 	}
 
 	isUp := w.vote.State == steering.VoteUp
-	if p.kind == regular && w.opensPort() && !w.own && isUp && s.isDoubtful(w.target.ID) {
+	reachesOtherHost := w.opensPort() && !w.own
+	if p.kind == regular && reachesOtherHost && isUp && s.isDoubtful(w.target.ID) {
 		w.asked = max(w.asked, 2*maxExtra)
 	}
 }
@@ -468,7 +469,8 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 	began := !doubted && h.needsRecheck()
 	measuring := h.measures() && !h.down() && h.lastLoss.cause.Silent()
 	lost := e.result.outcome != passed && e.result.outcome != void
-	if (began || (measuring && w.asked == 0 && lost)) && w.witness == nil {
+	losesAgain := measuring && w.asked == 0 && lost
+	if (began || losesAgain) && w.witness == nil {
 		s.probeOtherHosts(w, measuring, now)
 	}
 
@@ -488,7 +490,8 @@ func (s *scheduler) endSharedLoss(ended *watch, now time.Time) {
 	for _, w := range s.scheduled {
 		h := w.history
 		together := h.score.lastLoss.Sub(ended.history.score.lastLoss).Abs() <= recentPeriod
-		if w.voted && w.check == ended.check && h.vote.State == steering.VoteLossy && h.vote.Cause == 0 && together {
+		losesPackets := w.voted && h.vote.State == steering.VoteLossy && h.vote.Cause == 0
+		if losesPackets && w.check == ended.check && together {
 			h.score.points = 0
 			h.updateVote(steering.VoteUp, now)
 			s.publishHistory(w, now)
@@ -501,7 +504,8 @@ func (s *scheduler) endSharedLoss(ended *watch, now time.Time) {
 // needs more probes.
 func (s *scheduler) probeOtherHosts(failing *watch, measuring bool, now time.Time) {
 	ask := func(w *watch) {
-		if w.asked = max(w.asked, min(w.asked+1, 2)); measuring {
+		w.asked = max(w.asked, min(w.asked+1, 2))
+		if measuring {
 			w.asked = 2 * lossWeight
 		}
 		s.reschedule(w, now)
@@ -523,8 +527,9 @@ func (s *scheduler) probeOtherHosts(failing *watch, measuring bool, now time.Tim
 	for _, id := range slices.Sorted(maps.Keys(s.scheduled)) {
 		w := s.scheduled[id]
 		otherHost := !w.own && w.target.Addr != failing.target.Addr
-		if w.isService() && otherHost && w.target.Addr.Is4() == failing.target.Addr.Is4() &&
-			w.vote.State == steering.VoteUp && w.check.Type != steering.CheckExec && asked < 2 {
+		isComparable := w.isService() && otherHost && w.target.Addr.Is4() == failing.target.Addr.Is4()
+		showsLine := w.vote.State == steering.VoteUp && w.check.Type != steering.CheckExec
+		if isComparable && showsLine && asked < 2 {
 			asked++
 			ask(w)
 		}

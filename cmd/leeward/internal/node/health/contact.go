@@ -113,22 +113,31 @@ func (m *Monitor) watchContact(remote [2]bool, anyone bool) {
 	hearsDeaf := false
 	for _, h := range m.cluster.Sheets() {
 		if !m.isContact(h.Sheet) {
-			hearsDeaf = hearsDeaf || h.Sheet.Observer != m.self.Name && h.Age <= m.in.Config.Steering.Stale
+			isHeard := h.Sheet.Observer != m.self.Name && h.Age <= m.in.Config.Steering.Stale
+			hearsDeaf = hearsDeaf || isHeard
 			continue
 		}
 
 		// Near nodes count once this node is known to work without the others.
 		near, onTime := m.isNear(h.Sheet.Colo), h.Age <= lateBeat
-		if m.onlyNear = m.onlyNear && (near || !onTime) || near && onTime && settled; !near || m.onlyNear {
+		if onTime {
+			m.onlyNear = near && (m.onlyNear || settled)
+		}
+		if !near || m.onlyNear {
 			silence = min(silence, h.Age)
 		}
 	}
 
 	// An edit of a check removes the votes that have shown the node to be blind.
-	blind := m.Verdicts() != nil && m.Verdicts().Blind || c.ownLink && m.Awaited()
-	hears := silence <= lateBeat || !m.in.Config.Cluster.HasPeers() && !blind // a single node has only its probes
+	isJudgedBlind := m.Verdicts() != nil && m.Verdicts().Blind
+	mayStillBeBlind := c.ownLink && m.Awaited()
+	blind := isJudgedBlind || mayStillBeBlind
+
+	seesAlone := !m.in.Config.Cluster.HasPeers() && !blind // a single node has only its probes
+	hears := silence <= lateBeat || seesAlone
 	m.hasHeard = m.hasHeard || hears
-	lostAgain := !hears && !c.first.IsZero() && !c.cutOff && now.Sub(c.last) > lateBeat && m.traffic.stoppedAt(now)
+	queriesHaveStopped := now.Sub(c.last) > lateBeat && m.traffic.stoppedAt(now)
+	lostAgain := !hears && !c.first.IsZero() && !c.cutOff && queriesHaveStopped
 	if !c.lost || lostAgain {
 		if !hears {
 			*c = contact{lost: true, since: now}
@@ -155,7 +164,9 @@ func (m *Monitor) watchContact(remote [2]bool, anyone bool) {
 	back := c.unheard && hearsDeaf
 	c.unheard = c.cutOff && !hearsDeaf
 	regained := hears || back || m.prober.Regained().After(c.since)
-	if back && c.first.IsZero() || c.isReturning(now) && !c.met && regained {
+	isBackBeforeQueries := back && c.first.IsZero()
+	isBackAfterQueries := c.isReturning(now) && !c.met && regained
+	if isBackBeforeQueries || isBackAfterQueries {
 		m.prober.Forget(c.since.Add(-c.unnoticed))
 		m.cluster.Rejoin()
 		c.met, c.cutOff, c.ownLink = !c.first.IsZero(), true, true
@@ -165,7 +176,8 @@ func (m *Monitor) watchContact(remote [2]bool, anyone bool) {
 	case c.first.IsZero():
 		c.cutOff = silence > m.in.Config.Steering.Stale && now.Sub(c.since) >= time.Second
 		c.wasCutOff = c.cutOff
-		c.ownLink = c.cutOff && (c.ownLink || !m.hasHeard || m.traffic.stoppedAt(c.since) || blind)
+		pointsToOwnLink := !m.hasHeard || m.traffic.stoppedAt(c.since) || blind
+		c.ownLink = c.cutOff && (c.ownLink || pointsToOwnLink)
 	case now.Sub(c.first) >= settleTime, !c.met && now.Sub(c.first) >= meetTime:
 		if c.ownLink && !c.met { // the zone may only have been quiet
 			m.traffic.from = now
@@ -187,7 +199,8 @@ func (m *Monitor) Confirms(since time.Time) bool {
 	if c.first.IsZero() && c.asked.After(since) {
 		return !m.Verdicts().Blind
 	}
-	return !c.lost || !c.cutOff && !c.isReturning(m.now()) && !c.last.Before(since)
+	wasAskedSince := !c.cutOff && !c.isReturning(m.now()) && !c.last.Before(since)
+	return !c.lost || wasAskedSince
 }
 
 // ownAddresses returns the addresses of this host, if it is one of a cluster.
@@ -251,5 +264,6 @@ func (m *Monitor) nearAddresses() (list []netip.Addr) {
 // isContact reports whether it shows a working link to hear the observer of a sheet. It does not if the observer
 // hears nobody. Nodes of one colo do not count each other as heard.
 func (m *Monitor) isContact(s *steering.Sheet) bool {
-	return s.Observer != m.self.Name && (!s.IsDeaf() || s.Colo != "" && s.Colo == m.self.Colo)
+	inOwnColo := s.Colo != "" && s.Colo == m.self.Colo
+	return s.Observer != m.self.Name && (!s.IsDeaf() || inOwnColo)
 }

@@ -166,7 +166,8 @@ func (w *hostWatch) withProbes(owners map[steering.TargetID][]string) map[steeri
 	for id, users := range w.users {
 		var list []string
 		for _, h := range users {
-			if list = append(list, owners[h.ID]...); owners[h.ID] == nil {
+			list = append(list, owners[h.ID]...)
+			if owners[h.ID] == nil {
 				list = append(list, "")
 			}
 		}
@@ -248,7 +249,8 @@ func (h *watchedHost) renew(from results, heard map[steering.TargetID]steering.V
 		given = *h.all
 	}
 	before := h.given
-	if h.given = &given; h.Check == "" {
+	h.given = &given
+	if h.Check == "" {
 		h.vote = nil
 		return
 	}
@@ -273,7 +275,8 @@ func (h *watchedHost) renew(from results, heard map[steering.TargetID]steering.V
 			return cmp.Compare(a.Vote.State, b.Vote.State)
 		})
 		for i, p := range decisive {
-			if i >= count4 && (best.Vote.State == steering.VoteDown || p.Voted && p.Vote.State != steering.VoteDown) {
+			works := p.Voted && p.Vote.State != steering.VoteDown
+			if i >= count4 && (best.Vote.State == steering.VoteDown || works) {
 				decisive[i] = best
 			}
 		}
@@ -325,7 +328,8 @@ func (w *hostWatch) conclude(locate func(netip.Addr) steering.Site, newMap bool)
 	if w.table != nil && !newMap {
 		return
 	}
-	if w.table, w.flaws = w.named, nil; len(w.hosts) == 0 {
+	w.table, w.flaws = w.named, nil
+	if len(w.hosts) == 0 {
 		return
 	}
 
@@ -333,7 +337,8 @@ func (w *hostWatch) conclude(locate func(netip.Addr) steering.Site, newMap bool)
 	w.flaws = map[steering.TargetID]steering.Flaw{}
 	at := make(map[string]steering.Point, len(w.hosts))
 	for id, h := range w.hosts {
-		if w.table.ByService[id] = h.given; h.given.Flaw != 0 {
+		w.table.ByService[id] = h.given
+		if h.given.Flaw != 0 {
 			w.flaws[id] = h.given.Flaw
 		}
 		at[h.Host] = locateHost(h.all, locate)

@@ -229,7 +229,9 @@ func (m *Monitor) logChanges(before, after *steering.Verdicts) {
 	unknown, up := steering.Unknown.String(), steering.Up.String()
 	changes := slices.DeleteFunc(after.Changes(before), func(c steering.Change) bool {
 		calm := (c.From == unknown || c.From == up) && (c.To == unknown || c.To == up)
-		return before == nil && c.To == unknown || calm && after.ServiceCount() > mostLogged
+		isUnknownAtStart := before == nil && c.To == unknown
+		isOneOfMany := calm && after.ServiceCount() > mostLogged
+		return isUnknownAtStart || isOneOfMany
 	})
 	if more := len(changes) - mostLogged; more > 0 {
 		worse := slices.DeleteFunc(slices.Clone(changes), func(c steering.Change) bool { return !c.Worse })
@@ -330,7 +332,8 @@ func (o *ownVotes) update(changed []steering.Vote, dropped []steering.TargetID, 
 }
 
 func (o *ownVotes) keep(vote steering.Vote) {
-	if delete(o.notable, vote.Target); vote.State != steering.VoteUp || vote.Turning || vote.Rose {
+	delete(o.notable, vote.Target)
+	if vote.State != steering.VoteUp || vote.Turning || vote.Rose {
 		o.notable[vote.Target] = vote
 	}
 }
@@ -352,8 +355,13 @@ func (o *ownVotes) bulletin(n *steering.Network, f *steering.Facts) *steering.Bu
 	}
 	for i := range o.buckets {
 		b := &o.buckets[i]
-		b.probed = b.probed || o.mine[i] && (len(b.gaps) <= fewGaps || f.Now.Sub(b.progress) > gapPatience)
-		if next.Buckets[i] = (steering.Bucket{Digest: o.roster.Digest(uint8(i)), Probed: b.probed}); b.probed {
+		isNearlyDone := len(b.gaps) <= fewGaps || f.Now.Sub(b.progress) > gapPatience
+		if o.mine[i] && isNearlyDone {
+			b.probed = true
+		}
+
+		next.Buckets[i] = steering.Bucket{Digest: o.roster.Digest(uint8(i)), Probed: b.probed}
+		if b.probed {
 			for id := range b.gaps {
 				next.Votes = append(next.Votes, steering.Vote{Target: id, State: steering.NoVote})
 			}

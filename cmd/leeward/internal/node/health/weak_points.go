@@ -62,7 +62,8 @@ func (m *Monitor) WatchPorts(ctx context.Context, server *dnsserver.Server, curr
 		var asking sync.WaitGroup
 		for _, p := range ports {
 			s := cmp.Or(states[p], &portState{})
-			if next[p] = s; now.Before(s.due) {
+			next[p] = s
+			if now.Before(s.due) {
 				continue
 			}
 			asking.Go(func() {
@@ -184,8 +185,13 @@ func publicPorts(cfg *config.Config, members []cluster.Member, servers nameServe
 		has53 := slices.ContainsFunc(n.DNS, func(a netip.AddrPort) bool { return a.Port() == 53 && !a.Addr().IsLoopback() })
 		for _, a := range util.Unique(listed[n.Name], util.Map(slices.Concat(n.Addrs, n.DNS), netip.AddrPort.Addr)) {
 			listens := slices.Contains(n.DNS, netip.AddrPortFrom(a, 53))
-			public := has53 && slices.Contains(listed[n.Name], a) || listens && !a.IsPrivate()
-			if owners[a]++; serves && a.IsGlobalUnicast() && (servers.addrs[a] || servers.outside && public) {
+			isListed := has53 && slices.Contains(listed[n.Name], a)
+			listensInPublic := listens && !a.IsPrivate()
+			mayBeOutsideName := servers.outside && (isListed || listensInPublic)
+			isNameServer := servers.addrs[a] || mayBeOutsideName
+
+			owners[a]++
+			if serves && a.IsGlobalUnicast() && isNameServer {
 				ports = append(ports, dnsPort{n.Name, a, "udp"}, dnsPort{n.Name, a, "tcp"})
 			}
 		}
