@@ -126,6 +126,7 @@ type lossJudge struct {
 	ballot   *ballot
 	verdicts []Verdict // by UplinkIndex
 	uplinks  []uplinkFamily
+	failing  []uplinkFamily    // those that were lossy, or had just gone down
 	reports  map[string]*Heard // the fresh ones, by observer
 }
 
@@ -143,23 +144,25 @@ func judgeLoss(in *input, l *lines, b *ballot, verdicts []Verdict) {
 		}
 	}
 
-	failing := util.Filter(j.uplinks, func(u uplinkFamily) bool { return u.wasFailing(in.Now) })
-	isRelated := func(u uplinkFamily) bool {
-		return slices.ContainsFunc(failing, func(other uplinkFamily) bool { return shareUpstream(in.network, u, other) })
-	}
-
+	j.failing = util.Filter(j.uplinks, func(u uplinkFamily) bool { return u.wasFailing(in.Now) })
 	for _, u := range j.uplinks {
 		is := j.summarize(u)
-		u.verdict.lossState = u.before.lossState.update(is, isRelated(u), in.Now)
+		u.verdict.lossState = u.before.lossState.update(is, j.isRelated(u), in.Now)
 		u.verdict.Loss = is.recent
 	}
-	j.undoHarmfulMoves()
-	stopIgnoring(j.uplinks, isRelated, in.Now)
+	for _, r := range j.rules.moves {
+		r.apply(&j)
+	}
 
 	others := util.Filter(in.Sheets, func(h Heard) bool { return in.isFresh(&h) && h.Sheet.Observer != in.Self.Name })
 	for _, u := range j.uplinks {
 		j.followMajority(u, others)
 	}
+}
+
+// isRelated reports whether another colo behind the same upstream has begun to fail.
+func (j *lossJudge) isRelated(u uplinkFamily) bool {
+	return slices.ContainsFunc(j.failing, func(other uplinkFamily) bool { return shareUpstream(j.network, u, other) })
 }
 
 // lossMajority is what the nodes find about the loss on an uplink.
@@ -256,7 +259,7 @@ type arrival struct {
 
 // undoHarmfulMoves sends clients back if the loss follows them, because then they probably cause it. The loss on all
 // these uplinks is then ignored for the time ignoreFor.
-func (j *lossJudge) undoHarmfulMoves() {
+func undoHarmfulMoves(j *lossJudge) {
 	for _, to := range j.uplinks {
 		if !to.verdict.lossState.since.Equal(j.Now) {
 			continue
@@ -302,16 +305,17 @@ func mayMoveOn(a *arrival) bool {
 
 // stopIgnoring reverses undoHarmfulMoves if the loss at the receiving colo has another cause. That is the case if the
 // loss continues after the clients have left, or if another colo behind the same upstream fails, too.
-func stopIgnoring(uplinks []uplinkFamily, isRelated func(uplinkFamily) bool, now time.Time) {
-	for _, to := range uplinks {
+func stopIgnoring(j *lossJudge) {
+	now := j.Now
+	for _, to := range j.uplinks {
 		s := to.verdict.lossState
 		goesOn := s.received && s.ignoredUntil.After(now) && !s.highSince.IsZero()
 		clientsHaveLeft := !now.Before(s.ignoredUntil.Add(clientsLeftIn - ignoreFor))
-		if !goesOn || !(clientsHaveLeft || isRelated(to)) {
+		if !goesOn || !(clientsHaveLeft || j.isRelated(to)) {
 			continue
 		}
 
-		for _, l := range uplinks {
+		for _, l := range j.uplinks {
 			if other := &l.verdict.lossState; other.ignoredUntil.Equal(s.ignoredUntil) {
 				other.ignoredUntil = time.Time{}
 			}

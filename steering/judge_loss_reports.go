@@ -89,10 +89,20 @@ func (j *lossJudge) summarize(u uplinkFamily) (sum lossSummary) {
 
 	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)
 	hasBadBorder := overlap(n.uplinks[u.uplink].Upstreams, j.lines.badBorders[u.family])
-	sum.agreed = sum.failures >= minFailures/2 &&
-		(hasBadBorder || countQuorum(n, u.targets[0], seen, VoteLossy, false).reached)
+	sum.agreed = sum.failures >= minFailures/2 && (hasBadBorder || j.groupsFindLoss(&u.targets[0], seen))
 	sum.oneSided = sum.agreed && !isConfirmed && haveCommonUpstream(n, u)
 	return sum
+}
+
+// groupsFindLoss reports whether a quorum of provider groups finds a target lossy.
+func (j *lossJudge) groupsFindLoss(t *Target, votes []Counted) bool {
+	c := count{
+		counter:     counter{j.input, j.lines},
+		targetVotes: &targetVotes{target: t, used: votes},
+		electorate:  providerGroups,
+		threshold:   VoteLossy,
+	}
+	return c.run().reached
 }
 
 func (l *lossSummary) add(loss Loss, net lossShares) {

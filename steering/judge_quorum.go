@@ -2,7 +2,6 @@ package steering
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -10,8 +9,8 @@ import (
 	"leeward/internal/util"
 )
 
-// The third stage counts the votes on each target. There are three ways to count: countNodes for an address outside all
-// colos, countQuorum for a target in a colo, and countInside if only the target's own colo votes.
+// The third stage asks what the quorum says about each target. judge_count.go counts the votes, once for down and once
+// for lossy.
 
 // quorums is the result of the third stage.
 type quorums struct {
@@ -75,25 +74,25 @@ func countVotes(in *input, l *lines, b *ballot) quorums {
 	for i := range n.uplinks {
 		u := UplinkIndex(i)
 		targets, before := b.on(n, u), in.Before.verdictOn(n, u)
-		q.uplinks[u] = c.count(u, targets, before)
+		q.uplinks[u] = c.quorumOf(u, targets, before)
 
 		// A client of one family cannot use the addresses of the other.
 		v4 := util.Filter(targets, func(t targetVotes) bool { return t.target.family() == ipv4 })
 		v6 := util.Filter(targets, func(t targetVotes) bool { return t.target.family() == ipv6 })
 		if len(v4) > 0 && len(v6) > 0 {
-			q.families[u] = []quorum{c.count(u, v4, before.forFamily(ipv4)), c.count(u, v6, before.forFamily(ipv6))}
+			q.families[u] = []quorum{c.quorumOf(u, v4, before.forFamily(ipv4)), c.quorumOf(u, v6, before.forFamily(ipv6))}
 		}
 	}
 
 	for i := range b.services {
 		if s := &b.services[i]; !s.isKept {
-			q.services[i] = c.count(s.service.Uplink, s.votes[:], s.before)
+			q.services[i] = c.quorumOf(s.service.Uplink, s.votes[:], s.before)
 		}
 	}
 	return q
 }
 
-func (c counter) count(u UplinkIndex, targets []targetVotes, before *Verdict) quorum {
+func (c counter) quorumOf(u UplinkIndex, targets []targetVotes, before *Verdict) quorum {
 	q := quorum{uplink: u, targets: targets, before: before}
 	for i := range targets {
 		t := &targets[i]
@@ -171,15 +170,18 @@ func (c counter) judgeTarget(t *targetVotes, was targetHistory) targetVerdict {
 }
 
 func (c counter) countFor(threshold VoteState, t *targetVotes, was targetHistory) voteCount {
+	n := count{counter: c, targetVotes: t, electorate: c.electorateOf(t), threshold: threshold, was: was}
+	return n.run()
+}
+
+func (c counter) electorateOf(t *targetVotes) electorate {
 	switch {
 	case c.isCountedByNode(t.target, t.used):
-		count := nodeCount{counter: c, targetVotes: t, threshold: threshold, was: was}
-		return count.countNodes()
+		return nodes
 	case t.outside:
-		isConfirmed := was.state == VoteDown && threshold == VoteDown
-		return countQuorum(c.network, *t.target, t.used, threshold, isConfirmed)
+		return providerGroups
 	default:
-		return countInside(t.used, threshold)
+		return ownColo
 	}
 }
 
@@ -205,126 +207,6 @@ const OneNode = "one node cannot tell whether the server or the way to it fails"
 
 const oneGroup = "one provider group cannot tell whether the colo or its own upstream fails"
 
-// voteCount is the result of counting votes on whether a target is lossy or down. The fields call this the bad state.
-type voteCount struct {
-	anyBad    bool // somebody votes for the bad state
-	reached   bool // there is a quorum for the bad state
-	alone     bool // the quorum is one node
-	witnessed bool // the server's own node confirms the loss
-	summary   string
-	groups    []group // provider groups that were counted
-	byHistory bool    // the quorum exists only because the target was confirmed down before
-}
-
-// countQuorum counts the votes by provider group. Each colo has one vote, by the majority of its nodes. Each group has
-// one vote, by the majority of its colos. A tie means up. A vote is bad if its state is threshold or worse.
-//
-//	groups that say bad                                                           result
-//	half or fewer                                                                 no quorum
-//	more than half, and the target is confirmed down                              quorum
-//	more than half, and no other upstream explains this majority                  quorum
-//	more than half, but one other upstream explains this majority                 no quorum
-//
-// Other upstreams are those that the target's uplink does not use. If such an upstream fails, the groups behind it may
-// report a target down that all other groups reach. So an upstream explains the majority if there is no majority
-// without its groups. The test skips an upstream that all groups use.
-//
-// A target that is confirmed down stays down until the majority reports it up. Without this rule, a colo that was cut
-// off and is heard again could turn the target up, although the other colos have not seen it recover.
-func countQuorum(n *Network, t Target, votes []Counted, threshold VoteState, confirmed bool) voteCount {
-	r := voteCount{groups: groupVotes(n, votes, threshold)}
-	bad, of := tally(r.groups, "")
-	if bad == 0 {
-		r.summary = fmt.Sprintf("%d of %d provider groups say up", of, of)
-		return r
-	}
-
-	r.anyBad = true
-	r.summary = fmt.Sprintf("%d of %d provider groups say %s%s", bad, of, threshold, commonCause(votes, threshold))
-	if 2*bad <= of {
-		r.summary += ", " + noMajority
-		return r
-	}
-
-	explains := func(upstream string) bool {
-		bad, of := tally(r.groups, upstream)
-		return !n.uplinks[t.Uplink].Has(upstream) && of > 0 && 2*bad <= of
-	}
-	other := slices.IndexFunc(n.upstreams, explains)
-	if other >= 0 && !confirmed {
-		r.summary += ", but " + n.upstreams[other] + " alone would explain it"
-		return r
-	}
-
-	r.reached, r.byHistory = true, other >= 0
-	return r
-}
-
-// group is a provider group: all colos with the same set of upstreams. If one of these upstreams fails, all colos of
-// the group may vote wrongly together.
-type group struct {
-	upstreams []string
-	bad, all  int // number of colos that vote for the bad state, and of all colos that vote
-}
-
-func (g group) majorityBad() bool { return 2*g.bad > g.all }
-
-func (g group) name() string { return strings.Join(g.upstreams, "+") }
-
-// with returns the group with one more vote.
-func (g group) with(upstreams []string, bad bool) group {
-	if bad {
-		g.bad++
-	}
-	return group{upstreams, g.bad, g.all + 1}
-}
-
-// groupVotes gives each colo one vote, and sorts the colos into provider groups. Nodes outside all colos count as a
-// colo without upstreams.
-func groupVotes(n *Network, votes []Counted, threshold VoteState) []group {
-	colos := map[string]group{} // here bad and all count nodes
-	for _, c := range votes {
-		colo := n.coloOfMember(Member{Colo: c.Colo})
-		colos[colo] = colos[colo].with(coloUpstreams(n, colo), c.Vote.State >= threshold)
-	}
-
-	groups := map[string]group{}
-	for _, colo := range colos {
-		name := colo.name()
-		groups[name] = groups[name].with(colo.upstreams, colo.majorityBad())
-	}
-	return slices.Collect(maps.Values(groups))
-}
-
-// tally counts the provider groups that do not use the upstream excluded. The result of is their number, and bad is the
-// number for which majorityBad is true.
-func tally(groups []group, excluded string) (bad, of int) {
-	counts := func(g group) bool { return excluded == "" || !slices.Contains(g.upstreams, excluded) }
-	return util.Count(groups, func(g group) bool { return counts(g) && g.majorityBad() }), util.Count(groups, counts)
-}
-
-// coloUpstreams returns the upstreams of a colo, sorted, or nil if the network does not have the colo.
-func coloUpstreams(n *Network, colo string) []string {
-	if c, ok := n.byName[colo]; ok {
-		return n.upstreamsOf[c]
-	}
-	return nil
-}
-
-// countInside counts the votes from the target's own colo. The majority decides, and a tie means up.
-func countInside(votes []Counted, threshold VoteState) voteCount {
-	bad := util.Count(votes, func(c Counted) bool { return c.Vote.State >= threshold })
-	const format = "no vote from outside the colo; %d of %d nodes in the colo say %s%s"
-	if bad == 0 {
-		return voteCount{summary: fmt.Sprintf(format, len(votes), len(votes), VoteUp, "")}
-	}
-	return voteCount{
-		anyBad:  true,
-		reached: 2*bad > len(votes),
-		summary: fmt.Sprintf(format, bad, len(votes), threshold, commonCause(votes, threshold)),
-	}
-}
-
 // targetHistory has the facts from earlier verdicts that decide a close vote on a target.
 type targetHistory struct {
 	state    VoteState // a tie keeps this: down if the target is confirmed down, lossy if it was lossy, else up
@@ -332,6 +214,8 @@ type targetHistory struct {
 	answers  bool      // the failed probes got an answer
 	ramping  bool      // it has just recovered
 	awaits   bool      // further votes are expected, see lastNewVoters
+
+	isLearned bool // other nodes know the state, and this node has not seen it
 }
 
 // historyOf returns the history of a target. v is the previous verdict, and may be nil.
@@ -373,7 +257,7 @@ func (v *Verdict) lastNewVoters(votes []Counted, now time.Time, canVote func(obs
 }
 
 // confirmedFor is how long a target counts as confirmed down after a quorum found it down. During this time a majority
-// keeps it down, even if another upstream could explain the votes (see countQuorum). It is longer than the slowest
+// keeps it down, even if another upstream could explain the votes (see isConfirmedDown). It is longer than the slowest
 // recovery.
 const confirmedFor = 10 * time.Minute
 

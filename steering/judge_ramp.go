@@ -80,8 +80,7 @@ func (d *damping) rampAfterFailure(measured State) (last Ramp) {
 		return r
 	}
 
-	lossWasReal := d.uplink != NoUplink || (!before.Stale && !before.wasMistake(d.Now))
-	if before.Lossy && lossWasReal {
+	if before.Lossy && !d.rules.falseLoss.any(d) {
 		return Ramp{Start: d.Now, End: d.Now.Add(d.Ramp)}
 	}
 	if measured != Up {
@@ -100,11 +99,16 @@ func (d *damping) rampAfterFailure(measured State) (last Ramp) {
 	return last
 }
 
-// wasMistake reports whether a lossy verdict that ends now was a mistake: no real loss is forgotten so soon. After
-// earlier changes, only the shortest counts as one, because the ramp also calms a verdict that comes and goes.
-func (v *Verdict) wasMistake(now time.Time) bool {
-	isFirst := len(v.changes) > 0 && now.Sub(v.changes[0]) < sameTrouble
-	return isFirst || now.Sub(v.Since) < time.Second
+// wasStaleLoss starts no ramp when the loss of a single address ends after its votes had gone. Nobody knows since when
+// it has worked.
+func wasStaleLoss(d *damping) bool { return d.uplink == NoUplink && d.before.Stale }
+
+// wasMistake starts no ramp when the loss of a single address ends within seconds, because no real loss is forgotten so
+// soon. After earlier changes it must end within one second: the ramp also calms a verdict that comes and goes.
+func wasMistake(d *damping) bool {
+	v := d.before
+	isFirst := len(v.changes) > 0 && d.Now.Sub(v.changes[0]) < sameTrouble
+	return d.uplink == NoUplink && (isFirst || d.Now.Sub(v.Since) < time.Second)
 }
 
 // showsReturn accepts a vote for the ramp only if clients have really left, which this node knows best. Otherwise a

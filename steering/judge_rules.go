@@ -31,8 +31,10 @@ type rules struct {
 	familyImpairments tests[*observerFamily] // the same, in one address family
 	stillBlind        tests[*loneNode]       // this node is blind, although its votes no longer say so
 	borders           []rule[func(*Network, []path) []string]
+	borrowsWitnesses  tests[*evidence] // the witnesses of the other address family count
 	strongSigns       tests[*evidence] // its line is at fault; if it hears nothing at all, it is blind
 	weakSigns         tests[*evidence] // its line may be at fault
+	unplugged         tests[ownLine]   // the fault of its line hits its own addresses, too
 	corrections       []rule[func(*trustCheck, family) (trust, bool)]
 
 	// Which votes count?
@@ -42,22 +44,24 @@ type rules struct {
 	aftermath    voteRules // the same, to a vote that is not in doubt
 
 	// What does the quorum say?
-	objections []rule[func(*nodeCount) string] // the first that gives a reason prevents a quorum
-	grades     []rule[func(*damping, gradeSet) gradeSet]
+	counts [ownColo + 1]countRules // by electorate
+	grades []rule[func(*damping, gradeSet) gradeSet]
 
 	// What do the dampers allow?
 	holds        []rule[func(*damping) (Verdict, bool)] // the first that fits replaces the result of the votes
 	withoutVotes []rule[func(*damping) (Verdict, bool)] // the first that fits replaces missing votes
 	excuses      tests[*improvement]                    // a return to up is not delayed, and is no change
 	delays       tests[*improvement]                    // the verdict stays worse
+	falseLoss    tests[*damping]                        // a loss that ends starts no ramp
 	rampVotes    []rule[func(*damping, Counted) bool]   // all must accept a vote for the ramp
 
 	// The same for loss on uplinks.
 	trueLoss    tests[*lossReport] // the observer's loss elsewhere is not subtracted
 	baselines   []rule[func(*lossReport) (lossShares, bool)]
-	joinsLoss   tests[*lossMajority] // this node finds an uplink lossy without waiting
-	ownLoss     tests[*move]         // the clients of a lossy uplink have not caused the loss at the next colo
-	secondFault tests[*arrival]      // they may have, but move on
+	joinsLoss   tests[*lossMajority]     // this node finds an uplink lossy without waiting
+	moves       []rule[func(*lossJudge)] // they decide whether a loss is ignored
+	ownLoss     tests[*move]             // the clients of a lossy uplink have not caused the loss at the next colo
+	secondFault tests[*arrival]          // they may have, but move on
 }
 
 var allRules = rules{
@@ -84,6 +88,9 @@ var allRules = rules{
 	borders: []rule[func(*Network, []path) []string]{
 		{badBorder, badBorders},
 	},
+	borrowsWitnesses: tests[*evidence]{
+		{"borrowed-witnesses", hasWitnessesInOtherFamily},
+	},
 	strongSigns: tests[*evidence]{
 		{"lost-three-networks", hasLostNetworks},
 		{"lost-all-colos", hasLostColos},
@@ -93,6 +100,10 @@ var allRules = rules{
 		{"missed-by-two", isMissedByTwo},
 		{"reaches-nothing-else", reachesNothingElse},
 		{"faults-everywhere", findsFaultsEverywhere},
+	},
+	unplugged: tests[ownLine]{
+		{"own-family-lost", hasLostOwnFamily},
+		{"own-line-lossy", isLoneOnLossyLine},
 	},
 	corrections: []rule[func(*trustCheck, family) (trust, bool)]{
 		{"deaf-is-blind", blindIfDeaf},
@@ -119,15 +130,41 @@ var allRules = rules{
 		{"lingering-doubt", keepDoubt},
 	},
 
-	objections: []rule[func(*nodeCount) string]{
-		{"colo-wins-tie", coloWinsTie},
-		{"outsider-wins-tie", outsidersWinTie},
-		{"new-silence-loses-tie", newSilenceLosesTie},
-		{"tie-awaits-node", tieAwaitsNode},
-		{"late-pages-lose-tie", latePagesLoseTie},
-		{"awaits-new-voters", awaitsNewVoters},
-		{"awaits-second-vote", awaitsSecondVote},
-		{"common-upstream", commonUpstreamExplains},
+	counts: [...]countRules{
+		providerGroups: {
+			objections: []rule[func(*count) string]{
+				{"other-upstream", otherUpstreamExplains},
+			},
+			keeps: tests[*count]{
+				{"confirmed-down", isConfirmedDown},
+			},
+		},
+		nodes: {
+			histories: []rule[func(*count) targetHistory]{
+				{"returning-node-learns", learnFromOthers},
+			},
+			asUp: tests[countedVote]{
+				{"past-failure", isPastFailure},
+			},
+			asLossy: tests[countedVote]{
+				{"own-node-confirms-loss", confirmsLoss},
+			},
+			objections: []rule[func(*count) string]{
+				{"colo-wins-tie", coloWinsTie},
+				{"outsider-wins-tie", outsidersWinTie},
+				{"new-silence-loses-tie", newSilenceLosesTie},
+				{"tie-awaits-node", tieAwaitsNode},
+				{"late-pages-lose-tie", latePagesLoseTie},
+				{"awaits-new-voters", awaitsNewVoters},
+				{"awaits-second-vote", awaitsSecondVote},
+				{"common-upstream", commonUpstreamExplains},
+			},
+			keeps: tests[*count]{
+				{"half-keeps-state", halfKeepsState},
+				{"early-votes", ignoresEarlyVotes},
+			},
+		},
+		ownColo: {},
 	},
 	grades: []rule[func(*damping, gradeSet) gradeSet]{
 		{"works-inside", gradeIfWorksInside},
@@ -153,6 +190,10 @@ var allRules = rules{
 		{"fails-a-little-less", stillFlaps},
 		{"repeated-cuts", isCutAgainAndAgain},
 	},
+	falseLoss: tests[*damping]{
+		{"stale-loss", wasStaleLoss},
+		{"short-mistake", wasMistake},
+	},
 	rampVotes: []rule[func(*damping, Counted) bool]{
 		{"ramp-only-after-move", showsReturn},
 	},
@@ -169,6 +210,10 @@ var allRules = rules{
 	},
 	joinsLoss: tests[*lossMajority]{
 		{"learns-loss", othersKnowLonger},
+	},
+	moves: []rule[func(*lossJudge)]{
+		{"loss-follows-clients", undoHarmfulMoves},
+		{"loss-stays-behind", stopIgnoring},
 	},
 	ownLoss: tests[*move]{
 		{"no-way-back", isFutileToReturn},

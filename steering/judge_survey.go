@@ -181,18 +181,6 @@ func (s *survey) commonWrongAnswer() Vote {
 	return s.wrongAnswers[0]
 }
 
-// withBorrowedWitnesses gives a family without witnesses those of the other if they all fail, unless they are dead, or
-// that family fails alone. At the end of a loss, one family always recovers a moment before the other.
-func (s survey) withBorrowedWitnesses(other *survey, before trust) survey {
-	areDead := other.reaches() && !slices.ContainsFunc(other.witnesses, Vote.worksAgain)
-	recovers := before.witnessed && slices.ContainsFunc(s.losses, loss.isLosing)
-	failsAlone := len(other.accusers) > 0 && len(s.accusers) == 0 && !recovers
-	if s.witnesses == nil && other.lacksWitnesses() && !areDead && !failsAlone {
-		s.witnesses = other.witnesses
-	}
-	return s
-}
-
 // failsAlone reports whether the other family has worked since this one was lost: for probes, or for queries.
 func (s *survey) failsAlone(other *survey, since time.Time, f *Facts) bool {
 	lostAt := since.Add(sameTrouble)

@@ -113,20 +113,51 @@ type trustCheck struct {
 }
 
 func (c *trustCheck) assess(f family, isLone bool) trust {
-	own, other := &c.surveys[f], &c.surveys[1-f]
-	e := evidence{survey: own.withBorrowedWitnesses(other, c.before[f]), in: c.input, other: other, before: c.before[f]}
+	e := evidence{survey: c.surveys[f], in: c.input, other: &c.surveys[1-f], before: c.before[f]}
+	if c.rules.borrowsWitnesses.any(&e) {
+		e.witnesses = e.other.witnesses
+	}
+
 	found := e.trust()
-
-	// A node takes its own address out if only one family has failed. For IPv6 a doubt is enough, because IPv4 remains.
-	hasLostIPv6 := f == ipv6 && found.doubtful && !e.hearsAny()
-	hasLostFamily := (found.blind || hasLostIPv6) && own.failsAlone(other, found.since, &c.Facts)
-
-	// The only node must find out by its witnesses that its own line is lossy.
-	hasLossyLine := isLone && found.witnessed && !e.reaches()
-	staysLossy := c.before[f].unplugged || e.isLosing()
-
-	found.unplugged = hasLostFamily || (hasLossyLine && staysLossy)
+	found.unplugged = c.rules.unplugged.any(ownLine{&e, &c.surveys[f], found, isLone})
 	return found
+}
+
+// hasWitnessesInOtherFamily lets a family without witnesses use those of the other if they all fail, unless they are
+// dead, or that family fails alone. Both use one line, and witnesses often have only IPv4.
+func hasWitnessesInOtherFamily(e *evidence) bool {
+	other := e.other
+	if e.witnesses != nil || !other.lacksWitnesses() {
+		return false
+	}
+
+	areDead := other.reaches() && !slices.ContainsFunc(other.witnesses, Vote.worksAgain)
+	recovers := e.before.witnessed && slices.ContainsFunc(e.losses, loss.isLosing) // one family always does so first
+	failsAlone := len(other.accusers) > 0 && len(e.accusers) == 0 && !recovers
+	return !areDead && !failsAlone
+}
+
+// ownLine is what is known about the line of an observer, when the question is whether its own addresses suffer, too.
+type ownLine struct {
+	*evidence
+	unborrowed *survey // without the witnesses of the other family
+	found      trust
+	isLone     bool // no other node has been heard recently
+}
+
+// hasLostOwnFamily fits a node that has lost one address family, while the other works. It must not give its own
+// address of that family. For IPv6 a doubt is enough, because IPv4 remains.
+func hasLostOwnFamily(l ownLine) bool {
+	hasLostIPv6 := l.family == ipv6 && l.found.doubtful && !l.hearsAny()
+	return (l.found.blind || hasLostIPv6) && l.unborrowed.failsAlone(l.other, l.found.since, &l.in.Facts)
+}
+
+// isLoneOnLossyLine fits the only node if its witnesses show that its line loses packets. No other node can tell it that
+// its own server is hard to reach.
+func isLoneOnLossyLine(l ownLine) bool {
+	isLossy := l.found.witnessed && !l.reaches()
+	staysLossy := l.before.unplugged || l.isLosing()
+	return l.isLone && isLossy && staysLossy
 }
 
 // corrected applies the first correction that fits.
