@@ -121,12 +121,14 @@ func (j *lossJudge) reportsOn(t *Target, c *Counted) bool {
 
 // failsInside reports whether a node in the target's own colo loses packets to it again and again.
 func (j *lossJudge) failsInside(t *Target) bool {
+	return j.anyInside(t, func(l Loss) bool { return l.Again > 0 && l.Recent.share() >= lossyAt/2 })
+}
+
+// anyInside reports whether a node in the target's own colo has a loss to it that satisfies a condition.
+func (j *lossJudge) anyInside(t *Target, is func(Loss) bool) bool {
 	return slices.ContainsFunc(j.votesOn(t), func(c Counted) bool {
-		if !c.Fresh || c.Colo != j.network.ColoName(t.Uplink) {
-			return false
-		}
-		loss := j.reports[c.Observer].Losses.lossOf(t.ID)
-		return loss.Again > 0 && loss.Recent.share() >= lossyAt/2
+		isInside := c.Fresh && c.Colo == j.network.ColoName(t.Uplink)
+		return isInside && is(j.reports[c.Observer].Losses.lossOf(t.ID))
 	})
 }
 
@@ -154,9 +156,18 @@ func sharesUpstream(r *lossReport) bool {
 	return overlap(coloUpstreams(r.network, r.observer.Sheet.Colo), r.network.uplinks[r.on.uplink].Upstreams)
 }
 
-// isConfirmedInside fits if the uplink's own colo has the loss, too. Then its servers fail, and a second lossy colo must
-// not hide that.
-func isConfirmedInside(r *lossReport) bool { return r.failsInside }
+// isConfirmedInside fits if the uplink's own colo has the loss, too, while at least half of the other targets lose
+// nothing inside their colos. Then its servers fail, and a second lossy colo must not hide that.
+func isConfirmedInside(r *lossReport) bool {
+	if !r.failsInside {
+		return false
+	}
+
+	n := r.network
+	others := util.Filter(n.targets, func(t Target) bool { return n.coloOf[t.Uplink] != n.coloOf[r.on.uplink] })
+	losesInside := func(t Target) bool { return r.anyInside(&t, func(l Loss) bool { return l.Recent.Failed > 0 }) }
+	return 2*util.Count(others, losesInside) <= len(others)
+}
 
 // hasCleanWitness fits an observer whose witness shows that its line is good. With two colos, it has no other target to
 // compare the loss with.

@@ -178,11 +178,11 @@ func (o *observer) isTellingWitness(vote Vote) bool {
 }
 
 // losesEverywhere fits an observer that loses packets to all other colos, and many to one that another colo reaches
-// well. Without a clean witness, only this shows that its own line is lossy. Once that is proved, further loss is
-// enough, because the proof comes and goes with each burst.
+// well. Without a clean witness, only this shows that its own line is lossy. That proof comes and goes with each burst,
+// so it holds while the observer goes on losing, and some path between other colos is free of loss.
 func losesEverywhere(o *observer) (isOutdone bool) {
 	n := o.in.network
-	isProved := o.wasUnreliable && len(n.colos) > 2
+	isProved := o.wasUnreliable && len(n.colos) > 2 && o.in.hasCleanPath()
 	for _, vote := range o.Sheet.Votes {
 		loss := o.Losses.lossOf(vote.Target)
 		lost := loss.Recent.Failed
@@ -205,6 +205,12 @@ func losesEverywhere(o *observer) (isOutdone bool) {
 		isOutdone = isOutdone || losesAgain || (lost > 1 && o.in.isReachedWell(t))
 	}
 	return isOutdone
+}
+
+// hasCleanPath reports whether any node has recently lost nothing to a target in another colo. If none has, the loss is
+// everywhere, and no observer is worse than the others.
+func (in *input) hasCleanPath() bool {
+	return slices.ContainsFunc(in.network.targets, in.isReachedWell)
 }
 
 // isReachedWell reports whether a node in another colo has recently reached a target without a loss.
