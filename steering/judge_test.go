@@ -25,7 +25,7 @@ func TestJudgeOneUplink(t *testing.T) {
 		{"one of two: no majority", three, "a/north", []string{"n1@b=down", "n2@c=up"}, Up, "1 of 2 provider groups say down: timeout, no majority"},
 		{"votes from inside do not count beside one from outside", three, "a/north", []string{"n0@a=down", "n1@b=up", "n2@c=up"}, Up, "2 of 2 provider groups say up"},
 		{"votes from inside alone", three, "a/north", []string{"n0@a=down"}, Down, "no vote from outside the colo; 1 of 1 nodes in the colo say down: timeout"},
-		{"votes from inside: a tie means up", three, "a/north", []string{"n0@a=down", "n9@a=up"}, Up, "no vote from outside the colo; 1 of 2 nodes in the colo say down: timeout"},
+		{"votes from inside: a tie means up", three, "a/north", []string{"n0@a=down", "n9@a=up"}, Up, "no vote from outside the colo; 1 of 2 nodes in the colo say down: timeout, no majority"},
 		{"votes from inside: all up", three, "a/north", []string{"n0@a=up"}, Up, "no vote from outside the colo; 1 of 1 nodes in the colo say up"},
 		{"stale votes do not count", three, "a/north", []string{"n1@b=down~", "n2@c=up"}, Up, "1 of 1 provider groups say up"},
 		{"no fresh vote from outside: those from inside", three, "a/north", []string{"n1@b=down~", "n0@a=up"}, Up, "no vote from outside the colo; 1 of 1 nodes in the colo say up"},

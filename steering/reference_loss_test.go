@@ -128,8 +128,19 @@ func (s *reference) hasFailingPeer(v *refVerdict) bool {
 	})
 }
 
-// oneSided reports whether all other colos that vote on an uplink have an upstream in common.
+// oneSided reports whether all other colos that vote on an uplink have an upstream in common, and its own colo does
+// not lose a tenth of the tries again and again.
 func (s *reference) oneSided(v *refVerdict) bool {
+	for _, h := range s.f.Sheets {
+		for _, t := range s.targets(v.u, v.family) {
+			votes := slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool { return v.Target == t.ID })
+			l := s.lossOn(h, t.ID)
+			if votes && s.fresh(h) && h.Sheet.Colo == s.name(v.u) && l.Again > 0 && s.part(l.Recent) >= .1 {
+				return false
+			}
+		}
+	}
+
 	return slices.ContainsFunc(s.n.upstreams, func(name string) bool {
 		for _, h := range s.f.Sheets {
 			for _, t := range s.targets(v.u, v.family) {
@@ -244,8 +255,8 @@ func (s *reference) observedLoss(v *refVerdict) (sum refLoss) {
 }
 
 // lossElsewhere returns an observer's average loss to other colos through other upstreams. It skips targets that the observer reports
-// down, uplinks that are down, and targets behind the observer's own upstreams if it probes any others. Lossy uplinks
-// count only if there is no other, and wrong answers are no loss.
+// down, uplinks that are down, and targets behind the observer's own upstreams if it probes any others. Uplinks that
+// were lossy, down or in a ramp count only if there is no other, and wrong answers are no loss.
 func (s *reference) lossElsewhere(h Heard, through []string) (recent, minute, ways float64) {
 	skipped := slices.Concat(through, s.upstreamsOf(h.Sheet.Colo))
 	counts := func(t Target) bool {
@@ -255,11 +266,12 @@ func (s *reference) lossElsewhere(h Heard, through []string) (recent, minute, wa
 	if !slices.ContainsFunc(s.n.targets, counts) {
 		skipped = through
 	}
-	for _, withLossy := range []bool{false, true} {
+	for _, withTrouble := range []bool{false, true} {
 		for _, v := range h.Sheet.Votes {
 			for _, t := range s.n.targets {
-				lossy := s.before(&refVerdict{u: int(t.Uplink), family: familyNames[familyOf(t.Addr)]}).lossy
-				if t.ID != v.Target || v.State == VoteDown || !counts(t) || lossy && !withLossy {
+				was := s.before(&refVerdict{u: int(t.Uplink), family: familyNames[familyOf(t.Addr)]})
+				troubled := was.lossy || was.measured == Down || !was.ramp[1].IsZero()
+				if t.ID != v.Target || v.State == VoteDown || !counts(t) || troubled && !withTrouble {
 					continue
 				}
 				if ways++; !v.answered() {
@@ -297,6 +309,9 @@ func (s *reference) lossBack(h Heard, v *refVerdict) (recent, minute, ways float
 			if len(s.n.colos) == 2 && back.Sheet.Colo == s.name(v.u) && s.coloAt(t.ID) == h.Sheet.Colo &&
 				familyNames[familyOf(t.Addr)] == v.family && s.observes(back, t) {
 				l := s.lossOn(back, t.ID)
+				if s.isIgnored(back.Sheet, t) {
+					l = Loss{}
+				}
 				recent, minute, ways = max(recent, s.part(l.Recent)), max(minute, s.part(l.Minute)), ways+1
 			}
 		}

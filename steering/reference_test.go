@@ -124,7 +124,7 @@ func (s *reference) isCleanVote(v Vote) bool {
 }
 
 // hasLossyLine reports whether the observer loses tries to every target in other colos, and to every witness that some
-// node reaches well. At least one of these witnesses must have answered it in the last minute.
+// node reaches well, or that it loses at times behind its own upstream. At least one of these witnesses must have answered it in the last minute.
 func (s *reference) hasLossyLine(sheet *Sheet) bool {
 	h := s.f.Sheets[slices.IndexFunc(s.f.Sheets, func(h Heard) bool { return h.Sheet == sheet })]
 
@@ -135,19 +135,32 @@ func (s *reference) hasLossyLine(sheet *Sheet) bool {
 				return false
 			}
 		}
-		for _, other := range s.f.Sheets {
-			for _, theirs := range other.Sheet.Votes {
-				switch {
-				case !s.n.isWitness(v.Target) || theirs.Target != v.Target || !s.fresh(other) || !s.isCleanVote(theirs):
-				case s.isCleanVote(v):
-					return false
-				case v.State != VoteDown || s.f.Now.Sub(v.Since) < time.Minute:
-					answering++
-				}
-			}
+		if !s.isReachedWitness(v.Target) && !s.losesOwnWitness(h, v) {
+			continue
+		}
+		if s.isCleanVote(v) {
+			return false
+		}
+		if v.State != VoteDown || s.f.Now.Sub(v.Since) < time.Minute {
+			answering++
 		}
 	}
 	return targets > 0 && answering > 0
+}
+
+func (s *reference) isReachedWitness(id TargetID) bool {
+	return s.n.isWitness(id) && slices.ContainsFunc(s.f.Sheets, func(h Heard) bool {
+		reaches := func(v Vote) bool { return v.Target == id && s.isCleanVote(v) }
+		return s.fresh(h) && slices.ContainsFunc(h.Sheet.Votes, reaches)
+	})
+}
+
+// losesOwnWitness reports whether v is on a witness behind the observer's own upstream, which answers only at times.
+func (s *reference) losesOwnWitness(h Heard, v Vote) bool {
+	answersAtTimes := (v.State == VoteLossy && v.unanswered()) || s.lossOn(h, v.Target).Again > 0
+	return answersAtTimes && slices.ContainsFunc(s.n.witnesses, func(w Witness) bool {
+		return w.ID == v.Target && slices.Contains(s.upstreamsOf(h.Sheet.Colo), w.Upstream)
+	})
 }
 
 // hasLostBoth reports whether the observer reaches neither of the two other colos and no witness, while a fresh observer
@@ -172,10 +185,8 @@ func (s *reference) hasLostBoth(sheet *Sheet) bool {
 // missesDeadWitness reports whether a vote misses a witness that a fresh observer who reaches another colo misses, too,
 // and that none reaches.
 func (s *reference) missesDeadWitness(v Vote) bool {
-	reaches := func(h Heard) bool {
-		return s.fresh(h) && slices.ContainsFunc(h.Sheet.Votes, func(theirs Vote) bool { return theirs.Target == v.Target && s.isCleanVote(theirs) })
-	}
-	return s.n.isWitness(v.Target) && v.isLost() && !slices.ContainsFunc(s.f.Sheets, reaches) && slices.ContainsFunc(s.f.Sheets, func(h Heard) bool {
+	isMissed := s.n.isWitness(v.Target) && v.isLost() && !s.isReachedWitness(v.Target)
+	return isMissed && slices.ContainsFunc(s.f.Sheets, func(h Heard) bool {
 		_, _, targets, _ := s.reachedByObserver(h.Sheet)
 		return s.fresh(h) && targets > 0 &&
 			slices.ContainsFunc(h.Sheet.Votes, func(theirs Vote) bool { return theirs.Target == v.Target && theirs.isLost() })
@@ -185,8 +196,9 @@ func (s *reference) missesDeadWitness(v Vote) bool {
 // forgetDeadWitnesses replaces the sheets by copies without such votes.
 func (s *reference) forgetDeadWitnesses() {
 	s.f.Sheets = util.Map(s.f.Sheets, func(h Heard) Heard {
+		isUseless := func(v Vote) bool { return s.missesDeadWitness(v) && !s.losesOwnWitness(h, v) }
 		h.Sheet = new(*h.Sheet)
-		h.Sheet.Votes = slices.DeleteFunc(slices.Clone(h.Sheet.Votes), s.missesDeadWitness)
+		h.Sheet.Votes = slices.DeleteFunc(slices.Clone(h.Sheet.Votes), isUseless)
 		return h
 	})
 }
@@ -363,7 +375,7 @@ func describeVerdicts(v *Verdicts) (lines []string) {
 
 // inReference has the rules that the reference models. The simulated worlds test the others.
 var inReference = rulesWithout(
-	"lost-heartbeats", "loses-everywhere", "family-lost-both-colos", "votes-rise-slowly", "lossy-path",
+	"lossy-witness", "lost-heartbeats", "loses-everywhere", "family-lost-both-colos", "votes-rise-slowly", "lossy-path",
 	"missing-vote", "unreached-uplink", "one-unsteady-observer", "changes-while-alone", "ramp-only-after-move",
 	"loss-inside-colo", "clean-third-colo", "learns-loss", "no-way-back", "third-colo",
 )

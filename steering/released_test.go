@@ -9,14 +9,19 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/util"
 )
 
-// The rules for uplinks are those of release 0.5, except for one. This test compares the digests of their verdicts.
+// During an upgrade, old and new nodes share a cluster. They must reach the same verdicts in plain outages: when an
+// uplink, a colo or an upstream dies, and returns. This test compares the digests of their verdicts.
 func TestJudgeAmongReleased(t *testing.T) {
 	testenv.Long(t)
-	judgeAmongReleased(t, "0.5.0", rulesWithout("missing-vote"))
+	for _, version := range []string{"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"} {
+		t.Run(version, func(t *testing.T) { judgeAmongReleased(t, version) })
+	}
 }
 
 // releasedFacts hides the functions in Facts, which JSON cannot encode.
@@ -25,19 +30,51 @@ type releasedFacts struct {
 	Locate, Pending *struct{} `json:",omitempty"`
 }
 
-// refuseAll turns all failures into refusals, for which only earlier releases blame an upstream.
-func refuseAll(sheets []Heard) {
-	for _, h := range sheets {
-		for i := range h.Sheet.Votes {
-			if vote := &h.Sheet.Votes[i]; vote.State != VoteUp {
-				vote.Detail = "connection refused"
+// plainOutage returns what the first living node hears before, during and after an outage. Each colo has one node.
+func plainOutage(n *Network, isDead func(UplinkIndex) bool) (steps []Facts) {
+	fell, rose := testNow.Add(time.Minute), testNow.Add(2*time.Minute)
+	for _, second := range []int{0, 30, 60, 61, 65, 90, 120, 121, 150, 300} {
+		f := Facts{Stale: time.Second, Ramp: time.Minute, Now: testNow.Add(time.Duration(second) * time.Second)}
+		isOut := func(u UplinkIndex) bool { return isDead(u) && !f.Now.Before(fell) && f.Now.Before(rose) }
+
+		for c, colo := range n.colos {
+			sheet := &Sheet{Observer: colo.Name, Colo: colo.Name}
+			isHeard := false
+			for _, target := range n.targets {
+				vote := Vote{Target: target.ID, Since: testNow}
+				if isOut(target.Uplink) {
+					vote.State, vote.Since, vote.Detail = VoteDown, fell, "timeout"
+				} else if isDead(target.Uplink) && f.Now.After(fell) {
+					vote.Since, vote.Rose, vote.Falls = rose, true, 1
+				}
+				sheet.Votes = append(sheet.Votes, vote)
+				isHeard = isHeard || (n.coloOf[target.Uplink] == ColoIndex(c) && !isDead(target.Uplink))
+			}
+			if isHeard {
+				f.Sheets = append(f.Sheets, Heard{Sheet: sheet, Losses: &Losses{}})
 			}
 		}
+
+		if len(f.Sheets) > 1 { // one old node, and one new
+			f.Self = Member{f.Sheets[0].Sheet.Observer, f.Sheets[0].Sheet.Colo}
+			steps = append(steps, f)
+		}
 	}
+	return steps
 }
 
-// judgeAmongReleased lets this package and that of a release judge random histories.
-func judgeAmongReleased(t *testing.T, version string, r *rules) {
+// drawOutage lets one uplink fail, or all uplinks of its colo or of its upstream.
+func drawOutage(n *Network, seed uint64) (isDead func(UplinkIndex) bool) {
+	first := UplinkIndex(newRand(seed).IntN(len(n.uplinks)))
+	return []func(UplinkIndex) bool{
+		func(u UplinkIndex) bool { return u == first },
+		func(u UplinkIndex) bool { return n.coloOf[u] == n.coloOf[first] },
+		func(u UplinkIndex) bool { return n.uplinks[u].Has(n.uplinks[first].Upstreams[0]) },
+	}[seed%3]
+}
+
+// judgeAmongReleased lets this package and that of a release judge outages in random networks.
+func judgeAmongReleased(t *testing.T, version string) {
 	commits, err := os.ReadFile("../cmd/leeward/testdata/released/commits")
 	if err != nil {
 		t.Fatal(err)
@@ -49,34 +86,31 @@ func judgeAmongReleased(t *testing.T, version string, r *rules) {
 	}
 
 	var histories bytes.Buffer
-	var want []string
-	for seed := range uint64(150) {
-		w := newWorld(seed)
+	var want, where []string
+	outages := 0
+	for seed := range uint64(300) {
+		n := randomNetwork(newRand(seed))
 		var steps []releasedFacts
 		var v *Verdicts
-		for range 12 {
-			f := w.nextFacts(v)
-			f.Upgraded = true
-			for i, h := range f.Sheets { // the release has other rules while an older node is heard
-				f.Sheets[i] = h.withLosses()
-				f.Sheets[i].Losses.IgnoresBorders = false
-			}
-			if !slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale }) {
-				continue // the release then has the rules of 0.1
-			}
-			if seed%2 == 1 {
-				refuseAll(f.Sheets)
-			}
-			v = judgeBy(r, w.n, f)
-			want = append(want, fmt.Sprint(w.n.Digest(), " ", v.Digest()))
-			f.Before = nil
+		for step, f := range plainOutage(n, drawOutage(n, seed)) {
+			f.Upgraded = seed%2 == 0 // release 0.5 has other rules while an older node is a member
 			steps = append(steps, releasedFacts{Facts: f})
+
+			f.Before = v
+			v = Judge(n, f)
+			want = append(want, fmt.Sprint(n.Digest(), " ", v.Digest()))
+			where = append(where, fmt.Sprintf("seed %d, step %d", seed, step))
+			outages += util.Count(v.Uplinks, func(u Verdict) bool { return u.State == Down })
 		}
-		history := map[string]any{"Colos": w.n.colos, "Check": w.n.check, "Witnesses": w.n.witnesses, "Steps": steps}
+		history := map[string]any{"Colos": n.colos, "Check": n.check, "Witnesses": n.witnesses, "Steps": steps}
 		if err := json.NewEncoder(&histories).Encode(history); err != nil {
 			t.Fatal(err)
 		}
 	}
+	if outages == 0 {
+		t.Fatal("no uplink was down")
+	}
+
 	judge := exec.Command("sh", "-ec", `judge=$(../.ci/cached judge "$1"); exec "$judge"`, "sh", released)
 	judge.Stdin = &histories
 	judge.Stderr = t.Output()
@@ -90,7 +124,7 @@ func judgeAmongReleased(t *testing.T, version string, r *rules) {
 	}
 	for i := range got {
 		if got[i] != want[i] {
-			t.Fatalf("seed %d, step %d: networks and verdicts have the digests %s, released %s", i/12, i%12, want[i], got[i])
+			t.Fatalf("%s: networks and verdicts have the digests %s, released %s", where[i], want[i], got[i])
 		}
 	}
 }
