@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/cmd/leeward/internal/output"
 	"leeward/dnsserver/interop/testenv"
 )
 
@@ -344,6 +345,29 @@ func TestWorldNamesTheObserverInColo(t *testing.T) {
 			t.Errorf("status says %q, and blames %v", st.Problems, claims(st))
 		}
 	})
+}
+
+// status --votes names the rule that sets a vote aside, and no rule for the votes that count.
+func TestWorldNamesTheRule(t *testing.T) {
+	for _, row := range []struct{ setup, fault, want string }{
+		{"", "ca b", "lone-wrong-answer"},
+		{"", "link b share=25", "mutual-loss"},
+		{"witnesses=w", "egress b", "bad-line"},
+		{"witnesses=w upstreams=x,y", "egress b", "cut-off"},
+		{"witnesses=w", "refuse a", ""},
+	} {
+		s := mustParse(t, "servers=ab nodes=ab policy=failover "+row.setup+"\n5s 60s "+row.fault)
+		during(t, s, 45*time.Second, func(w *world) {
+			var text strings.Builder
+			show := output.StatusParts{All: true, Votes: true}
+			show.Print(&output.Screen{Writer: &text, Width: 200}, w.nodes["a"].status())
+
+			_, rule, _ := strings.Cut(text.String(), "set aside by ")
+			if rule, _, _ = strings.Cut(rule, " "); rule != row.want {
+				t.Errorf("%+v:\n%s", row, &text)
+			}
+		})
+	}
 }
 
 // A resolver has already waited for the dead primary's name server, so the standby of a quiet zone must answer at once.
