@@ -19,6 +19,7 @@ type lossWorld struct {
 	now         time.Time
 	failedShare func(from ColoIndex, to UplinkIndex) float64 // share of connections that fail
 
+	rules    *rules
 	oneJudge bool // only the first node judges, and its verdicts count for all nodes
 
 	nodes []*lossNode
@@ -34,7 +35,7 @@ type lossNode struct {
 }
 
 func newLossWorld(n *Network, seed uint64, fails func(ColoIndex, UplinkIndex) float64) *lossWorld {
-	w := &lossWorld{n: n, rng: newRand(seed), now: testNow, failedShare: fails, v: make([]*Verdicts, len(n.colos))}
+	w := &lossWorld{n: n, rules: &allRules, rng: newRand(seed), now: testNow, failedShare: fails, v: make([]*Verdicts, len(n.colos))}
 	for range n.colos {
 		w.nodes = append(w.nodes, &lossNode{tries: make([][60]Tries, len(n.targets)), runs: make([][60]uint8, len(n.targets)), lastFailed: make([]bool, len(n.targets)), fastUntil: make([]int, len(n.targets))})
 	}
@@ -78,7 +79,7 @@ func (w *lossWorld) simulateSecond() {
 			w.v[c] = w.v[0]
 			continue
 		}
-		w.v[c] = Judge(w.n, Facts{Sheets: heard, Before: w.v[c], Self: Member{w.n.colos[c].Name, w.n.colos[c].Name}, Stale: 2500 * time.Millisecond, Ramp: time.Minute, Now: w.now})
+		w.v[c] = judgeBy(w.rules, w.n, Facts{Sheets: heard, Before: w.v[c], Self: Member{w.n.colos[c].Name, w.n.colos[c].Name}, Stale: 2500 * time.Millisecond, Ramp: time.Minute, Now: w.now})
 	}
 }
 
@@ -242,9 +243,29 @@ func TestReturnAfterLoss(t *testing.T) {
 	}
 }
 
-// If the clients of a lossy colo cause loss in the colo that receives them, they go back. Each time, they stay
-// longer before this loss moves them again.
+// If the clients of a lossy colo cause loss in the colo that receives them, and cannot move on, they go back. For ten
+// minutes, this loss does not move them again.
 func TestClientsThatBringTheLoss(t *testing.T) {
+	if moved := movesOfHeavyClients(t, rulesWithout("third-colo")); len(moved) != 2 || moved[1]-moved[0] < 600 {
+		t.Errorf("the clients of lhr left after %v s; want twice, ten minutes apart", moved)
+	}
+}
+
+// If they can move on, they return when their own colo is clean, and stay away longer after each relapse.
+func TestClientsThatBringTheLossReturnLessOften(t *testing.T) {
+	moved := movesOfHeavyClients(t, &allRules)
+	if len(moved) < 3 || len(moved) > 5 {
+		t.Errorf("the clients of lhr left after %v s; want three to five times", moved)
+	}
+	for i := 2; i < len(moved); i++ {
+		if 2*(moved[i]-moved[i-1]) < 3*(moved[i-1]-moved[i-2]) {
+			t.Errorf("the clients of lhr left after %v s; want each pause to be half as long again", moved)
+		}
+	}
+}
+
+// movesOfHeavyClients returns the seconds at which clients leave lhr, if they cause loss there and in ams.
+func movesOfHeavyClients(t *testing.T, r *rules) (moved []int) {
 	n := demo(t)
 	var w *lossWorld
 	w = newLossWorld(n, 1, func(from ColoIndex, to UplinkIndex) float64 {
@@ -255,8 +276,7 @@ func TestClientsThatBringTheLoss(t *testing.T) {
 		}
 		return 0
 	})
-	w.oneJudge = true
-	var moved []int
+	w.oneJudge, w.rules = true, r
 	was := ""
 	for s := range 1200 {
 		w.simulateSecond()
@@ -266,14 +286,7 @@ func TestClientsThatBringTheLoss(t *testing.T) {
 		}
 		was = is
 	}
-	if len(moved) < 2 || len(moved) > 5 {
-		t.Errorf("the clients of lhr left after %v s; want two to five times", moved)
-	}
-	for i := 2; i < len(moved); i++ {
-		if 2*(moved[i]-moved[i-1]) < 3*(moved[i-1]-moved[i-2]) {
-			t.Errorf("the clients of lhr left after %v s; want each pause to be half as long again", moved)
-		}
-	}
+	return moved
 }
 
 // Such clients move on once. If the loss follows them again, they go back.
