@@ -64,6 +64,7 @@ nav:
       - reference/risks.md
       - reference/weak-points.md
       - reference/drains.md
+      - reference/verdicts.md
       - reference/answers.md
       - reference/client-map.md
       - reference/transfers.md

@@ -102,9 +102,11 @@ func (a average) value() float64 { return a.sum / max(a.count, 1) }
 
 const badBorder = "bad-border"
 
-// badBorders returns the upstreams that lose packets at their border: on their links to other networks, for example
-// because these are full or under attack. The colos of such an upstream still reach each other, so their votes would
-// hide the fault, and blame other colos.
+// badBorders finds the upstreams that lose packets on their links to other networks, for example under attack. Their
+// colos get no vote on others, good or bad. They still reach each other, so they would hide the fault, and blame
+// the rest.
+//
+// Needed by: restart_behind_a_bad_border
 func badBorders(n *Network, paths []path) []string {
 	return slices.DeleteFunc(suspects(paths), func(name string) bool { return !hasBadBorder(n, name, paths) })
 }

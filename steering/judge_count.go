@@ -13,11 +13,11 @@ import (
 type electorate uint8
 
 const (
+	// providerGroups have one vote each on a target in a colo, see groupVotes. A tie means up.
+	providerGroups electorate = iota
 	// nodes have one vote each on a single address, see isCountedByNode. Half of them are a majority, because the node
 	// that says up may run on the failed server, and reach it when no other node does.
-	nodes electorate = iota
-	// providerGroups have one vote each on a target in a colo, see groupVotes. A tie means up.
-	providerGroups
+	nodes
 	// ownColo means that no vote from outside the target's colo counts. Each node has one vote, and a tie means up.
 	ownColo
 )

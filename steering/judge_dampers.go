@@ -196,8 +196,10 @@ func (d *damping) since(seen time.Time) string {
 	return " since " + util.Clock(seen, d.Now)
 }
 
-// holdSilence keeps a silent server out while only its own node votes, for confirmedFor at most. That node reaches it
+// holdSilence keeps a silent server out while only its own node votes, for 10 minutes at most. That node reaches it
 // even behind a closed firewall, so a restart of the other node would send clients back.
+//
+// Needed by: standby_restarts_behind_a_closed_port
 func holdSilence(d *damping) (Verdict, bool) {
 	if !d.isUpOnlyForItself() || len(d.Addresses) <= 1 || !d.silenceOutlasts() || d.isVoteWithdrawn() {
 		return Verdict{}, false
@@ -240,6 +242,8 @@ func (d *damping) isVoteWithdrawn() bool {
 
 // holdFirstVerdict leaves a new address unknown while only its own node votes, and this node's first probe is under
 // way. A starting node would otherwise give a server behind a closed firewall.
+//
+// Needed by: closed_port_is_no_partial_failure
 func holdFirstVerdict(d *damping) (Verdict, bool) {
 	if d.wasMeasured() || !d.isUpOnlyForItself() || !d.isPending(d.targets[0].target.ID) {
 		return Verdict{}, false
@@ -248,8 +252,10 @@ func holdFirstVerdict(d *damping) (Verdict, bool) {
 }
 
 // holdForMissingVote keeps a down verdict that would end only because a node can no longer probe, for example because
-// it is overloaded. It stays until a vote rises, for confirmedFor at most. Nodes that were cut off, or have another
+// it is overloaded. It stays until a vote rises, for 10 minutes at most. Nodes that were cut off, or have another
 // check, remove their votes on purpose.
+//
+// Needed by: TestMissingVoteImprovesNoVerdict
 func holdForMissingVote(d *damping) (Verdict, bool) {
 	before, id := d.before, d.found[0].target.ID
 	wouldEnd := before != nil && before.Measured == Down && worstOf(d.found).state != Down
@@ -273,6 +279,8 @@ func holdForMissingVote(d *damping) (Verdict, bool) {
 
 // useLastConnected repeats the last verdict that this node made together with others, while it is blind and alone. Its
 // own failure may have caused the later ones.
+//
+// Needed by: witness_dies_during_a_cut
 func useLastConnected(d *damping) (Verdict, bool) {
 	isBlinded := d.hasBlindVote() && !d.lines.isConnected()
 	if d.usesVotes(d.uplink) && !isBlinded {
@@ -296,6 +304,8 @@ func useLastConnected(d *damping) (Verdict, bool) {
 
 // withdrawFailure forgets a new failure whose votes have all been set aside. The observer's fault has shown a moment
 // after its vote, and the stale verdict would keep a healthy server out.
+//
+// Needed by: only_ipv6_observer_is_blind
 func withdrawFailure(d *damping) (Verdict, bool) {
 	isNewFailure := d.before != nil && d.before.Measured > Up && !d.before.isSettled(d.Now)
 	isRefuted := d.hasBlindVote() || slices.ContainsFunc(d.votes, func(c Counted) bool { return c.explained })
@@ -304,6 +314,8 @@ func withdrawFailure(d *damping) (Verdict, bool) {
 
 // avoidUnreachedUplink keeps the last verdict on an uplink that only unreliable observers find dead, but lets answers
 // prefer others. These observers may be right all the same.
+//
+// Needed by: seed_620487
 func avoidUnreachedUplink(d *damping) (Verdict, bool) {
 	findsDead := func(c Counted) bool { return c.Fresh && c.Vote.isDead(d.Now) }
 	if d.uplink == NoUplink || !d.wasMeasured() || !slices.ContainsFunc(d.votes, findsDead) {
@@ -410,6 +422,8 @@ func (v *Verdict) keep(before *Verdict) {
 
 // blamesOneObserver excuses changes if only one of at least three observers has not voted up all the time. A node with
 // a flapping line would keep a healthy server out. A colo is one observer.
+//
+// Needed by: lossy_path_beside_a_bad_border
 func blamesOneObserver(i *improvement) bool {
 	changes := i.verdict.changes
 	if len(changes) == 0 {
@@ -429,16 +443,22 @@ func blamesOneObserver(i *improvement) bool {
 
 // wasAlone excuses the changes that this node has made while it heard no other. Its own line has caused them, and it
 // would go on to disagree with the others.
+//
+// Needed by: damper_after_a_cut
 func wasAlone(i *improvement) bool {
 	return i.lines.hasJustJoined() && i.lines.isConnected() && i.Self.Name != ""
 }
 
 // hasChangedTooOften delays an improvement after many changes, so that a flapping target does not move clients back and
 // forth.
+//
+// Needed by: damper_of_verdicts
 func hasChangedTooOften(i *improvement) bool { return i.verdict.changes.mustWait() }
 
 // stillFlaps keeps a service down that has only become lossy, after more than two changes or a second fall. Heavy loss
 // would otherwise swap it with other failing servers again and again.
+//
+// Needed by: flapping_standby_turns_lossy
 func stillFlaps(i *improvement) bool {
 	hasFallenAgain := slices.ContainsFunc(i.votes, func(c Counted) bool { return c.Vote.Falls > 1 })
 	return i.verdict.Lossy && (len(i.verdict.changes) > 2 || hasFallenAgain)
@@ -446,6 +466,8 @@ func stillFlaps(i *improvement) bool {
 
 // isCutAgainAndAgain delays an improvement after three cuts in a row. The other nodes overrule each such failure, so no
 // recovery delay would calm it.
+//
+// Needed by: standby_is_cut_again_and_again
 func isCutAgainAndAgain(i *improvement) bool { return i.verdict.cuts.times >= several }
 
 // A verdict changes at most maxChanges times within changeWindow. The last two changes are reserved for getting worse,

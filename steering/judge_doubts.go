@@ -100,6 +100,8 @@ func (h *hearing) explain() {
 
 // doubtBadLine doubts the silence that an observer with a bad line finds, because such a node misses healthy servers.
 // A lossy line is the smaller fault, though, if the server's own node has lost all its witnesses.
+//
+// Needed by: lossy_node_loses_two_hosts
 func doubtBadLine(h *hearing, c Counted) (Counted, bool) {
 	own, server := h.lines.of(c.Observer, h.target), h.lines.of(h.host, h.target)
 	serverIsCutOff := server.blind && server.witnessed && !server.losing
@@ -117,6 +119,8 @@ func doubtBadLine(h *hearing, c Counted) (Counted, bool) {
 
 // doubtRefutedPath remembers that a silence is the fault of one path, because all other nodes, and at least two, have
 // reached the address meanwhile. Otherwise a second bad path, or the loss of a node, would make a majority of it.
+//
+// Needed by: cut_path_before_a_lossy_node
 func doubtRefutedPath(h *hearing, c Counted) (Counted, bool) {
 	before := h.Before.OfService(h.target.ID)
 	isOut := before != nil && before.Measured > Up
@@ -188,6 +192,8 @@ func (h *hearing) isOutvoted(c Counted) bool {
 
 // doubtOutvoted doubts a silence if the observer is shown to be wrong about another host. Few nodes have IPv6, so its
 // vote on such an address may otherwise be the only one from outside.
+//
+// Needed by: outvoted_in_the_other_family
 func doubtOutvoted(h *hearing, c Counted) (Counted, bool) {
 	wasDownBefore := h.Before.OfService(h.target.ID).DownBefore(c.Vote.Since.Add(-sameTrouble))
 	hasFewVoters := util.Count(h.votes, func(o Counted) bool { return !o.Vote.answered() }) <= 2
@@ -209,6 +215,8 @@ func (h *hearing) wayBackOf(c Counted) wayBack {
 
 // doubtMutualLoss doubts a silence if the node on the target misses the observer's host, too. Loss between two servers
 // may be on either line, and each node would otherwise take the other out.
+//
+// Needed by: cut_path_before_a_lossy_node
 func doubtMutualLoss(h *hearing, c Counted) (Counted, bool) {
 	back := h.wayBackOf(c)
 	if !back.fails || back.line.doubtful || !h.isSameTrouble(c, back) {
@@ -256,6 +264,8 @@ func (h *hearing) failedAtDifferentTimes(c Counted, back wayBack) bool {
 
 // keepMutualLoss keeps the doubt about a lossy vote while the way back cannot be seen. The loss also swallows the other
 // node's heartbeats, and during an edit that node may lack the check.
+//
+// Needed by: edit_on_a_lossy_path
 func keepMutualLoss(h *hearing, c Counted) (Counted, bool) {
 	old := h.old(c)
 	if !c.Vote.isLosing() || old.Doubt == "" || !h.heard(h.host, sameTrouble) {
@@ -277,6 +287,8 @@ func keepMutualLoss(h *hearing, c Counted) (Counted, bool) {
 
 // doubtRecovery keeps the doubt about a vote whose probes pass again. The observer's line has returned, and the vote
 // only waits out its recovery delay.
+//
+// Needed by: rate_limit_beside_a_lossy_path
 func doubtRecovery(h *hearing, c Counted) (Counted, bool) {
 	if !c.Vote.worksAgain() {
 		return c, false
@@ -307,6 +319,8 @@ func (in *input) recentDefects() defects {
 // rule blames a path for it.
 //
 // A node that reaches the address proves the defect. The proof holds while the answer stays the same.
+//
+// Needed by: old_ca_on_one_node
 func doubtWrongAnswer(h *hearing, c Counted) (Counted, bool) {
 	if !c.Vote.answered() || !c.isBad() {
 		return c, false
@@ -343,7 +357,8 @@ func (h *hearing) anyGetsPages(cause Cause) bool {
 	if cause == CauseRateLimit && h.target.Uplink == NoUplink {
 		worst = VoteLossy
 	}
-	return slices.ContainsFunc(h.votes, func(c Counted) bool { return c.Fresh && c.Vote.State <= worst && !c.Vote.answered() })
+	getsPages := func(c Counted) bool { return c.Fresh && c.Vote.State <= worst && !c.Vote.answered() }
+	return slices.ContainsFunc(h.votes, getsPages)
 }
 
 // awaitsProof reports whether the only vote on an address should wait for others: until this node has its own first
@@ -363,6 +378,8 @@ func (h *hearing) awaitsProof(c Counted) bool {
 
 // explainCut sets aside the silence that the only other colo finds at this node's colo, if this node misses that colo,
 // too. When a cut between two colos begins or ends, each would otherwise take its own colo out.
+//
+// Needed by: one_way_cut_between_two_colos
 func explainCut(h *hearing, c Counted) (Counted, bool) {
 	n, t := h.network, h.target
 	isFromOtherColo := len(n.colos) == 2 && n.ColoName(t.Uplink) == h.Self.Colo && c.Colo != h.Self.Colo
@@ -395,6 +412,8 @@ func explainCut(h *hearing, c Counted) (Counted, bool) {
 
 // explainLossyPath sets aside the loss between two colos that lose about as many packets to each other, and none to
 // witnesses. Two or three colos cannot outvote one bad path. Without witnesses, the vote counts, and only gets a note.
+//
+// Needed by: lossy_path_among_three_colos
 func explainLossyPath(h *hearing, c Counted) (Counted, bool) {
 	n, t := h.network, h.target
 	own := n.ColoName(t.Uplink)
@@ -439,6 +458,8 @@ func (h *hearing) pathLoss(from string, to *Target) (share float64) {
 
 // proveBadLine turns a doubt into a proof, so that the vote does not count even if it is the only one. The proof is a
 // witness that fails in the same way or, for this node's own vote, a node that is heard and has not complained.
+//
+// Needed by: lossy_node_hears_nobody
 func proveBadLine(h *hearing, c Counted) (Counted, bool) {
 	if !c.doubted || c.explained {
 		return c, false
@@ -456,6 +477,8 @@ func proveBadLine(h *hearing, c Counted) (Counted, bool) {
 
 // keepDoubt lets a doubt last a moment longer. The evidence of a lossy line comes and goes, and when a line returns,
 // the votes rise one by one.
+//
+// Needed by: votes_rise_one_by_one
 func keepDoubt(h *hearing, c Counted) (Counted, bool) {
 	if !c.Vote.Silent() {
 		return c, false

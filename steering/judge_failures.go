@@ -154,6 +154,8 @@ func (t *targetVerdict) grade() gradeSet {
 
 // gradeIfWorksInside ranks a silence that one node finds above other failures, if a node at the target does not confirm
 // it. When all else fails too, this target is the most likely to work.
+//
+// Needed by: wrong_page_behind_a_one_way_cut
 func gradeIfWorksInside(d *damping, grade gradeSet) gradeSet {
 	if grade != gradeSilent || len(d.found[0].counted) != 1 {
 		return grade
@@ -170,6 +172,8 @@ func gradeIfWorksInside(d *damping, grade gradeSet) gradeSet {
 
 // gradeIfAlone ranks a failure of a service higher while this node has lost all others. A silence may then be the same
 // cut. A bad certificate may be the fault of this node, so it must not send clients to a server that may be dead.
+//
+// Needed by: own_error_behind_a_cut
 func gradeIfAlone(d *damping, grade gradeSet) gradeSet {
 	hasLostOthers := !d.lines.isConnected() && len(d.Addresses) > 1
 	switch {

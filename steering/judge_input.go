@@ -69,6 +69,8 @@ func (f *Facts) nodeAt(addr netip.Addr) (node string) {
 
 // awaitLostHeartbeats keeps votes fresh for longer if all other nodes fall silent just after this node's line has
 // become lossy. A burst of loss swallows heartbeats, and the node would judge alone when it is least able to.
+//
+// Needed by: bursts_at_a_border_hide_heartbeats
 func awaitLostHeartbeats(in input) input {
 	wasConnected := in.Before != nil && in.Before.Alone == ""
 	if !wasConnected {
@@ -134,6 +136,8 @@ func withoutLossyWitnesses(in input) input {
 
 // withoutDeadWitnesses removes the failed votes on a witness that no node reaches, although one that misses it reaches
 // another colo. Otherwise a witness that is switched off would make nodes look blind in the next outage.
+//
+// Needed by: witness_dies_too
 func withoutDeadWitnesses(in input) input {
 	isDead := func(h *Heard, v Vote) bool {
 		return in.isFresh(h) && v.isLost() && visibilityOf(in.network, h.Sheet.Colo, h.Sheet.Votes).reachesTarget

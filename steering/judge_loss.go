@@ -174,6 +174,8 @@ type lossMajority struct {
 
 // othersKnowLonger lets a node that has just joined agree with the majority as soon as it sees the loss, too. They have
 // watched it for longer, and its doubt would send clients back to a lossy colo.
+//
+// Needed by: wiped_node_learns_of_loss
 func othersKnowLonger(m *lossMajority) bool {
 	return m.lines.hasJustJoined() && !m.own.highSince.IsZero() && 2*m.agree > m.others
 }
@@ -258,7 +260,9 @@ type arrival struct {
 }
 
 // undoHarmfulMoves sends clients back if the loss follows them, because then they probably cause it. The loss on all
-// these uplinks is then ignored for the time ignoreFor.
+// these uplinks is then ignored for 10 minutes.
+//
+// Needed by: TestLossThatFollowsTwice
 func undoHarmfulMoves(j *lossJudge) {
 	for _, to := range j.uplinks {
 		if !to.verdict.lossState.since.Equal(j.Now) {
@@ -285,15 +289,19 @@ func (j *lossJudge) mayHaveCaused(m move) bool {
 		receivedClientsOf(j.network, m.to, m.from, j.Before)
 }
 
-// isFutileToReturn fits if the old colo is down, or if the loss at the new one began before the clients came. Sending
-// them back would only keep them on a bad colo for ten minutes.
+// isFutileToReturn sends no clients back if their old colo is down, or if the loss at the new one began before they
+// came. They cannot have caused it, and ignoring it would keep them on a bad colo.
+//
+// Needed by: second_loss_begins_before_the_move
 func isFutileToReturn(m *move) bool {
 	was := m.from.before
 	return was.Measured == Down || m.to.verdict.lossState.lastLow.Before(was.lossState.since)
 }
 
-// mayMoveOn fits if the loss follows the clients for the first time, and a further colo is usable. Two faults may
-// coincide, and that colo then serves them.
+// mayMoveOn lets clients move on if the loss follows them for the first time, and a further colo is usable. Two faults
+// may coincide, and that colo then serves them.
+//
+// Needed by: loss_follows_the_clients
 func mayMoveOn(a *arrival) bool {
 	n := a.network
 	hasFollowedBefore := slices.ContainsFunc(a.from, func(u uplinkFamily) bool { return u.before.lossState.received })
@@ -303,8 +311,10 @@ func mayMoveOn(a *arrival) bool {
 	return !hasFollowedBefore && slices.ContainsFunc(a.uplinks, isThird)
 }
 
-// stopIgnoring reverses undoHarmfulMoves if the loss at the receiving colo has another cause. That is the case if the
-// loss continues after the clients have left, or if another colo behind the same upstream fails, too.
+// stopIgnoring heeds an ignored loss again if it has another cause: it goes on a minute after the clients have left, or
+// another colo behind the same upstream fails, too. Otherwise clients would stay on a bad colo for 10 minutes.
+//
+// Needed by: second_loss_outlasts_the_first
 func stopIgnoring(j *lossJudge) {
 	now := j.Now
 	for _, to := range j.uplinks {

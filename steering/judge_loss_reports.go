@@ -150,14 +150,18 @@ func (r *lossReport) netLoss() (net lossShares, ok bool) {
 	return net, false
 }
 
-// sharesUpstream fits an observer behind an upstream of the uplink. If that upstream loses packets, so do all paths of
-// the observer, and subtracting them would hide the fault.
+// sharesUpstream subtracts nothing for an observer behind an upstream of the uplink. If that upstream loses packets, so
+// do all paths of the observer, and subtracting them would hide the fault.
+//
+// Needed by: TestLossIsFound
 func sharesUpstream(r *lossReport) bool {
 	return overlap(coloUpstreams(r.network, r.observer.Sheet.Colo), r.network.uplinks[r.on.uplink].Upstreams)
 }
 
-// isConfirmedInside fits if the uplink's own colo has the loss, too, while at least half of the other targets lose
-// nothing inside their colos. Then its servers fail, and a second lossy colo must not hide that.
+// isConfirmedInside subtracts nothing if the uplink's own colo has the loss, too, while at least half of the other
+// targets lose nothing inside their colos. Then its servers fail, and a second lossy colo must not hide that.
+//
+// Needed by: lossy_colo_hides_a_second_fault
 func isConfirmedInside(r *lossReport) bool {
 	if !r.failsInside {
 		return false
@@ -169,12 +173,16 @@ func isConfirmedInside(r *lossReport) bool {
 	return 2*util.Count(others, losesInside) <= len(others)
 }
 
-// hasCleanWitness fits an observer whose witness shows that its line is good. With two colos, it has no other target to
-// compare the loss with.
+// hasCleanWitness subtracts nothing for an observer whose witness shows that its line is good. With two colos, it has
+// no other target to compare the loss with.
+//
+// Needed by: loss_follows_the_clients
 func hasCleanWitness(r *lossReport) bool { return reachesWitness(r.network, r.observer.Sheet) }
 
-// lossElsewhere is the average share of tries that the observer loses to other colos, so that a node with a slightly
-// bad line does not find all colos lossy. Targets that it reports down do not count. A wrong answer is no loss.
+// lossElsewhere subtracts the observer's average loss to other colos, so that a node with a slightly bad line does not
+// find all colos lossy. Targets that it reports down do not count. A wrong answer is no loss.
+//
+// Needed by: TestLossBetweenTwoColos
 func lossElsewhere(r *lossReport) (lossShares, bool) {
 	var recent, minute average
 	for _, vote := range r.comparableVotes() {
@@ -228,8 +236,10 @@ func (r *lossReport) comparableVotes() []Vote {
 	return foreign
 }
 
-// lossOnWayBack is the loss from the uplink's colo to the observer's, in a network of two colos. A faulty line affects
-// both directions, but a faulty server only one.
+// lossOnWayBack subtracts the loss from the uplink's colo to the observer's, in a network of two colos. A faulty line
+// affects both directions, but a faulty server only one.
+//
+// Needed by: witness_behind_the_lossy_upstream
 func lossOnWayBack(r *lossReport) (back lossShares, fits bool) {
 	n := r.network
 	if len(n.colos) != 2 {
@@ -256,8 +266,10 @@ func lossOnWayBack(r *lossReport) (back lossShares, fits bool) {
 	return back, fits
 }
 
-// lossToThirdColo is none if the observer has lost next to nothing to a colo other than its own and the uplink's. That
-// colo shows a good line even if it shares an upstream with the uplink.
+// lossToThirdColo subtracts nothing if the observer has hardly any loss to a third colo. That colo shows a good line
+// even if it shares an upstream with the uplink.
+//
+// Needed by: sibling_colo_shows_a_good_line
 func lossToThirdColo(r *lossReport) (lossShares, bool) {
 	n, o := r.network, r.observer
 	return lossShares{}, slices.ContainsFunc(o.Sheet.Votes, func(vote Vote) bool {

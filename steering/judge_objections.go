@@ -11,6 +11,8 @@ import (
 // otherUpstreamExplains prevents a quorum that exists only because of the groups behind an upstream which the target
 // does not use. When that upstream fails, they miss colos that all others reach. An upstream of all groups is no
 // explanation.
+//
+// Needed by: lossy_upstream_after_a_cut
 func otherUpstreamExplains(c *count) string {
 	for _, upstream := range c.network.upstreams {
 		bad, of := tally(c.groups, upstream)
@@ -26,6 +28,8 @@ func explainedBy(upstream string) string { return "but " + upstream + " alone wo
 
 // isConfirmedDown lets a plain majority keep a target down that a full quorum has taken down. Otherwise a colo that was
 // cut off, and is heard again, could bring it back although the others have not seen it recover.
+//
+// Needed by: restart_behind_a_bad_border
 func isConfirmedDown(c *count) bool {
 	return c.threshold == VoteDown && c.was.state == VoteDown && c.hasMajority()
 }
@@ -48,10 +52,14 @@ func learnFromOthers(c *count) targetHistory {
 
 // isPastFailure counts a vote as up if its probes pass again, while the address is up. That failure has changed no
 // verdict, and must not add to a later one.
+//
+// Needed by: edit_and_a_line_that_flaps
 func isPastFailure(c countedVote) bool { return c.was.up && c.vote.Vote.worksAgain() }
 
 // confirmsLoss counts the server's own node as lossy if its witnesses show loss. That node cannot find loss by probing
 // itself.
+//
+// Needed by: lossy_primary_beside_a_wiped_node
 func confirmsLoss(c countedVote) bool {
 	line := c.lines.of(c.vote.Observer, c.target)
 	losesWitnesses := line.losing && !line.clean && line.witnessed
@@ -60,10 +68,14 @@ func confirmsLoss(c countedVote) bool {
 
 // halfKeepsState keeps an address in its state while half of the nodes still find it, whatever rule objects. The
 // objections are against a first verdict, and would bring a failed server back.
+//
+// Needed by: witness_heals_first
 func halfKeepsState(c *count) bool { return c.was.state >= c.threshold && c.hasMajority() }
 
-// ignoresEarlyVotes keeps an address lossy if only up votes younger than sameTrouble outnumber the loss. A node that has
+// ignoresEarlyVotes keeps an address lossy if only up votes younger than 10 s outnumber the loss. A node that has
 // just begun to probe has had no time to find it.
+//
+// Needed by: seed_703142
 func ignoresEarlyVotes(c *count) bool {
 	if c.was.state != VoteLossy || c.threshold != VoteLossy || !c.findsLoss() {
 		return false
@@ -107,6 +119,8 @@ func (c *count) coloSaysUp(without string) bool {
 
 // coloWinsTie lets an up vote from a colo win a tie. Such a node does not run on a server outside the colos, so one
 // colo with a bad path must not take that server out.
+//
+// Needed by: TestQuorumForAddresses
 func coloWinsTie(c *count) string { return noMajorityIf(c.isTie() && c.coloSaysUp("")) }
 
 // outsidersWinTie lets up votes win a tie against silence if all their nodes are known to run on other servers. They
@@ -121,10 +135,14 @@ func outsidersWinTie(c *count) string {
 
 // newSilenceLosesTie makes a tie wait while the silence has only just begun. The evidence that the observer's own line
 // has failed arrives a moment later.
+//
+// Needed by: lossy_node_loses_two_hosts
 func newSilenceLosesTie(c *count) string { return noMajorityIf(c.isTie() && !c.isCertain()) }
 
 // tieAwaitsNode makes a tie against silence wait for a node that may still vote up: after a start or a cut, if its
 // bulletin is missing, or if it said up before it was lost. If only blind nodes say up, the tie does not wait.
+//
+// Needed by: flapping_observer_beside_a_cut_one
 func tieAwaitsNode(c *count) string {
 	if !c.isTie() || c.isAnswered() {
 		return ""
@@ -143,6 +161,8 @@ func tieAwaitsNode(c *count) string {
 
 // latePagesLoseTie lets a node that gets its pages in time win a tie against late pages. Each node has a single request
 // in a server, and any site is late with one now and then.
+//
+// Needed by: TestLatePageOfOneNodeMovesNobody
 func latePagesLoseTie(c *count) string {
 	getsPages := func(v Counted) bool { return c.saysUp(v) && (!v.Vote.Turning || v.Vote.Cause == CauseSlow) }
 	return noMajorityIf(c.isTie() && IsURL(c.target.Check) && allLate(c.bad) && slices.ContainsFunc(c.used, getsPages))
@@ -156,12 +176,16 @@ func (c *count) mayAwaitVotes() bool {
 
 // awaitsNewVoters keeps an address up while an edit of its check reaches the nodes. The first to have the new check may
 // be the one with a bad path.
+//
+// Needed by: edit_behind_a_cut_path
 func awaitsNewVoters(c *count) string {
 	return noMajorityIf(c.was.awaits && len(c.bad) < several && c.mayAwaitVotes())
 }
 
 // awaitsSecondVote keeps an address up for a moment if its only vote has just fallen silent. Other nodes begin to probe
 // it when they see that vote.
+//
+// Needed by: edit_on_a_lossy_path
 func awaitsSecondVote(c *count) string {
 	isOnlyVote := len(c.all) == 1 && c.bad[0].Vote.Silent()
 	return noMajorityIf(isOnlyVote && c.mayAwaitVotes() && !c.isCertain())
@@ -169,6 +193,8 @@ func awaitsSecondVote(c *count) string {
 
 // commonUpstreamExplains prevents a quorum of silence from colos with a common upstream, while a colo without it says
 // up. When that upstream fails, its colos miss every address.
+//
+// Needed by: TestQuorumForAddresses
 func commonUpstreamExplains(c *count) string {
 	for _, upstream := range coloUpstreams(c.network, c.bad[0].Colo) {
 		isUnexplained := func(v Counted) bool {

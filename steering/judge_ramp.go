@@ -105,6 +105,8 @@ func wasStaleLoss(d *damping) bool { return d.uplink == NoUplink && d.before.Sta
 
 // wasMistake starts no ramp when the loss of a single address ends within seconds, because no real loss is forgotten so
 // soon. After earlier changes it must end within one second: the ramp also calms a verdict that comes and goes.
+//
+// Needed by: ramp_after_a_mistake
 func wasMistake(d *damping) bool {
 	v := d.before
 	isFirst := len(v.changes) > 0 && d.Now.Sub(v.changes[0]) < sameTrouble
@@ -112,7 +114,10 @@ func wasMistake(d *damping) bool {
 }
 
 // showsReturn accepts a vote for the ramp only if clients have really left, which this node knows best. Otherwise a
-// failure that has changed no verdict would send them away when it ends. A node that has just joined may have missed it.
+// failure that has changed no verdict would send them away when it ends. A node that has just joined may have missed
+// it.
+//
+// Needed by: ramp_begins_with_the_verdict
 func showsReturn(d *damping, c Counted) bool {
 	before, isOwn := d.before, c.Observer == d.Self.Name
 	switch {

@@ -23,31 +23,35 @@ func (list tests[T]) any(about T) bool { return list.first(about) != "" }
 
 // rules has the rules of all stages. Within a list, they apply in order.
 type rules struct {
-	// Before the stages.
+	// Before the stages, all of these apply.
 	preparations []rule[func(input) input]
 
-	// How good is each observer's line?
-	impairments       tests[*observer]       // its bad votes on uplinks do not count
+	// How good is each observer's line, for its votes on uplinks?
+	impairments       tests[*observer] // its bad votes on other colos do not count
+	stillBlind        tests[*loneNode]
 	familyImpairments tests[*observerFamily] // the same, in one address family
-	stillBlind        tests[*loneNode]       // this node is blind, although its votes no longer say so
 	borders           []rule[func(*Network, []path) []string]
-	borrowsWitnesses  tests[*evidence] // the witnesses of the other address family count
-	strongSigns       tests[*evidence] // its line is at fault; if it hears nothing at all, it is blind
-	weakSigns         tests[*evidence] // its line may be at fault
-	unplugged         tests[ownLine]   // the fault of its line hits its own addresses, too
-	corrections       []rule[func(*trustCheck, family) (trust, bool)]
 
-	// Which votes count?
-	doubts       voteRules // all apply, to a single address
+	// The same for its votes on single addresses. The type trust has the chart.
+	borrowsWitnesses tests[*evidence] // the witnesses of the other address family count
+	strongSigns      tests[*evidence] // its line is at fault; if it hears nothing at all, it is blind
+	weakSigns        tests[*evidence] // its line may be at fault
+	unplugged        tests[ownLine]   // the fault of its line hits its own addresses, too
+
+	// The first of these that fits replaces the result.
+	corrections []rule[func(*trustCheck, family) (trust, bool)]
+
+	// Which votes count? hearing.setAside has the chart.
+	doubts       voteRules // all apply, to each vote on a single address
 	loneSilence  voteRules // all apply, to the only vote that finds a single address silent
-	explanations voteRules // the first that fits applies
+	explanations voteRules // the first that fits applies, to each vote on any target
 	aftermath    voteRules // the same, to a vote that is not in doubt
 
-	// What does the quorum say?
-	counts [ownColo + 1]countRules // by electorate
-	grades []rule[func(*damping, gradeSet) gradeSet]
+	// What does the quorum say? count.run has the chart.
+	counts [ownColo + 1]countRules                   // by electorate
+	grades []rule[func(*damping, gradeSet) gradeSet] // all apply
 
-	// What do the dampers allow?
+	// What do the dampers allow? damping.measure and damping.limitChanges have the details.
 	holds        []rule[func(*damping) (Verdict, bool)] // the first that fits replaces the result of the votes
 	withoutVotes []rule[func(*damping) (Verdict, bool)] // the first that fits replaces missing votes
 	excuses      tests[*improvement]                    // a return to up is not delayed, and is no change
@@ -56,12 +60,12 @@ type rules struct {
 	rampVotes    []rule[func(*damping, Counted) bool]   // all must accept a vote for the ramp
 
 	// The same for loss on uplinks.
-	trueLoss    tests[*lossReport] // the observer's loss elsewhere is not subtracted
-	baselines   []rule[func(*lossReport) (lossShares, bool)]
-	joinsLoss   tests[*lossMajority]     // this node finds an uplink lossy without waiting
-	moves       []rule[func(*lossJudge)] // they decide whether a loss is ignored
-	ownLoss     tests[*move]             // the clients of a lossy uplink have not caused the loss at the next colo
-	secondFault tests[*arrival]          // they may have, but move on
+	trueLoss    tests[*lossReport]                           // the observer's loss elsewhere is not subtracted
+	baselines   []rule[func(*lossReport) (lossShares, bool)] // otherwise, the first that fits says how much
+	joinsLoss   tests[*lossMajority]                         // this node finds an uplink lossy without waiting
+	moves       []rule[func(*lossJudge)]                     // all apply, and may ignore a loss for a while
+	ownLoss     tests[*move]                                 // the clients have not caused the loss at their new colo
+	secondFault tests[*arrival]                              // a loss that has followed the clients is not ignored
 }
 
 var allRules = rules{

@@ -15,18 +15,18 @@ import (
 // withoutRules is the environment variable with the names of the rules to switch off, separated by commas.
 const withoutRules = "LEEWARD_TEST_WITHOUT_RULES"
 
-var _ = switchOff(os.Getenv(withoutRules))
+// everyRule is allRules before any is switched off.
+var everyRule = allRules
 
-func switchOff(names string) bool {
-	if names != "" {
+func init() {
+	if names := os.Getenv(withoutRules); names != "" {
 		allRules = *rulesWithout(strings.Split(names, ",")...)
 	}
-	return true
 }
 
 // rulesWithout returns all rules, except for some. It panics if a name is unknown.
 func rulesWithout(names ...string) *rules {
-	r, unknown := allRules, slices.Clone(names)
+	r, unknown := everyRule, slices.Clone(names)
 	for list := range r.lists() {
 		kept := reflect.Zero(list.Type())
 		for _, one := range list.Seq2() {

@@ -125,6 +125,8 @@ func (c *trustCheck) assess(f family, isLone bool) trust {
 
 // hasWitnessesInOtherFamily lets a family without witnesses use those of the other if they all fail, unless they are
 // dead, or that family fails alone. Both use one line, and witnesses often have only IPv4.
+//
+// Needed by: blind_nodes_accuse_nobody
 func hasWitnessesInOtherFamily(e *evidence) bool {
 	other := e.other
 	if e.witnesses != nil || !other.lacksWitnesses() {
@@ -147,13 +149,17 @@ type ownLine struct {
 
 // hasLostOwnFamily fits a node that has lost one address family, while the other works. It must not give its own
 // address of that family. For IPv6 a doubt is enough, because IPv4 remains.
+//
+// Needed by: primary_without_ipv4_is_alone
 func hasLostOwnFamily(l ownLine) bool {
 	hasLostIPv6 := l.family == ipv6 && l.found.doubtful && !l.hearsAny()
 	return (l.found.blind || hasLostIPv6) && l.unborrowed.failsAlone(l.other, l.found.since, &l.in.Facts)
 }
 
-// isLoneOnLossyLine fits the only node if its witnesses show that its line loses packets. No other node can tell it that
-// its own server is hard to reach.
+// isLoneOnLossyLine fits the only node if its witnesses show that its line loses packets. No other node can tell it
+// that its own server is hard to reach.
+//
+// Needed by: own_line_of_a_single_node
 func isLoneOnLossyLine(l ownLine) bool {
 	isLossy := l.found.witnessed && !l.reaches()
 	staysLossy := l.before.unplugged || l.isLosing()
@@ -178,6 +184,8 @@ func (c *trustCheck) hearsAgain(f family) bool {
 
 // blindIfDeaf makes an observer blind that says that it hears no other node. If its line drops all that comes in, its
 // down votes still reach the others, and it may have no witness to show the fault.
+//
+// Needed by: heard_but_deaf
 func blindIfDeaf(c *trustCheck, f family) (trust, bool) {
 	since, deaf := c.deafSince(c.surveys[f].Heard)
 	if !deaf {
@@ -206,6 +214,8 @@ func earlier(a, b time.Time) time.Time {
 
 // doubtSharedLine extends a doubt from one address family to the other. Both use one line, and if only this observer
 // has IPv6, no other node can show that its losses there are its own.
+//
+// Needed by: ipv6_only_seen_by_itself
 func doubtSharedLine(c *trustCheck, f family) (trust, bool) {
 	t, other := c.found[f], c.found[1-f]
 	own := &c.surveys[f]
@@ -335,6 +345,8 @@ func (e *evidence) weigh(w Vote) (since time.Time, failsWithHosts bool) {
 
 // hasLostNetworks fits an observer that has lost hosts in three networks at once. Without witnesses, a node with a dead
 // line would take all its servers out.
+//
+// Needed by: ipv6_only_seen_by_itself
 func hasLostNetworks(e *evidence) bool { return e.networks == several }
 
 // hasLostColos fits an observer that is cut off from the other colos. Its votes on single addresses are then no better
@@ -347,16 +359,22 @@ func isMissedByHealthyNode(e *evidence) bool { return e.hosts > 1 && e.outdoneBy
 
 // isMissedByTwo fits an observer that has lost a host, while two other nodes lose packets to its own. In a burst of
 // loss, it may have missed only one host so far.
+//
+// Needed by: lossy_server_blames_nobody
 func isMissedByTwo(e *evidence) bool { return e.hosts > 0 && e.missedBy > 1 }
 
 // reachesNothingElse fits an observer that reaches no host, and has lost two, or one while a healthy node misses it.
 // With two or three servers, a dead line cannot lose three networks.
+//
+// Needed by: cut_after_a_confirmed_failure
 func reachesNothingElse(e *evidence) bool {
 	return e.hosts > 0 && !e.reaches() && e.hosts+e.outdoneBy > 1
 }
 
 // findsFaultsEverywhere fits an observer that loses packets to a host, and finds a fault at each of its other hosts. A
 // server with a wrong page leaves it nothing to compare its line with.
+//
+// Needed by: seed_400234
 func findsFaultsEverywhere(e *evidence) bool {
 	losesPackets := e.hosts > 0 && slices.ContainsFunc(e.losses, loss.isLosing)
 	reachesNone := len(e.losses)+len(e.wrong) > 1 && !e.reaches() && !e.other.reaches()

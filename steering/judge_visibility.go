@@ -107,8 +107,10 @@ func blindAmong(observers []observer) map[string]bool {
 }
 
 // findUnreliable returns the rules that fit each observer, as in the type lines.
-func findUnreliable(observers []observer, blind map[string]bool, connected bool) (map[string]string, map[observed]string) {
-	unreliable, lostFamily := map[string]string{}, map[observed]string{}
+func findUnreliable(observers []observer, blind map[string]bool, connected bool) (
+	unreliable map[string]string, lostFamily map[observed]string,
+) {
+	unreliable, lostFamily = map[string]string{}, map[observed]string{}
 	for _, o := range observers {
 		name, rules := o.Sheet.Observer, o.in.rules
 		o.isBlind, o.isHeardFar = blind[name], connected
@@ -136,6 +138,8 @@ func (o *observer) targetElsewhere(vote Vote) (Target, bool) {
 
 // isCutOff fits an observer that reaches no other colo. When a cut ends, its old votes arrive before it has probed
 // again, and say that all others are down. A node that is alone uses the narrower test of blindness.
+//
+// Needed by: observer_between_bursts
 func isCutOff(o *observer) bool {
 	if o.isHeardFar {
 		return o.sees.cutOff()
@@ -145,6 +149,8 @@ func isCutOff(o *observer) bool {
 
 // isDeaf fits an observer that others hear, but that hears none of them. Its line drops all that comes in, also the
 // answers to its probes.
+//
+// Needed by: deaf_colo_votes_first
 func isDeaf(o *observer) bool {
 	_, deaf := o.in.deafSince(o.Heard)
 	return deaf
@@ -152,6 +158,8 @@ func isDeaf(o *observer) bool {
 
 // hasLossyLine fits an observer that loses packets to all other colos, and to each witness that should answer. With a
 // bad line of its own, it would find all colos lossy.
+//
+// Needed by: witness_behind_the_lossy_upstream
 func hasLossyLine(o *observer) bool {
 	losesWitness, probesOthers := false, false
 	for _, vote := range o.Sheet.Votes {
@@ -180,6 +188,8 @@ func (o *observer) isTellingWitness(vote Vote) bool {
 // losesEverywhere fits an observer that loses packets to all other colos, and many to one that another colo reaches
 // well. Without a clean witness, only this shows that its own line is lossy. That proof comes and goes with each burst,
 // so it holds while the observer goes on losing, and some path between other colos is free of loss.
+//
+// Needed by: observer_between_bursts
 func losesEverywhere(o *observer) (isOutdone bool) {
 	n := o.in.network
 	isProved := o.wasUnreliable && len(n.colos) > 2 && o.in.hasCleanPath()
@@ -278,6 +288,8 @@ func troubledFamilies(n *Network, votes []Vote) (list [][]Vote) {
 
 // isBlindInFamily fits an observer that has lost the witnesses and all other colos of one family. A node with broken
 // IPv6 would vote every IPv6 address down.
+//
+// Needed by: colo_loses_ipv4
 func isBlindInFamily(o *observerFamily) bool {
 	return hasLostFamily(o.in.network, o.Sheet.Colo, o.votes)
 }

@@ -13,7 +13,7 @@ import (
 // The referee excuses a node only if it finds a twin: another set of faults, and no larger one, that looks the same to
 // the node and to all that it hears, and that needs the opposite answer. The search reads nothing but the faults.
 
-// The excuses. docs/internals/health.md lists them.
+// The excuses. docs/reference/verdicts.md lists them.
 const (
 	unseen    = "a fault that no node meets" // in a twin with fewer faults, the address that the node gives works
 	either    = "one of two servers"         // in a twin, the address that the node gives is the better one

@@ -1,0 +1,52 @@
+package steering
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestOutageInManual judges the outage that docs/internals/health.md follows through the stages.
+func TestOutageInManual(t *testing.T) {
+	n := network(t, "ams: northway", "lhr: northway", "iad: eastlink", "sin: transpac")
+	isBehindNorthway := func(colo string) bool { return colo == "ams" || colo == "lhr" }
+
+	f := Facts{Self: Member{"ns-iad", "iad"}, Stale: time.Second, Now: testNow}
+	for _, colo := range n.colos {
+		sheet := &Sheet{Observer: "ns-" + colo.Name, Colo: colo.Name}
+		for _, target := range n.targets {
+			vote, there := Vote{Target: target.ID}, n.ColoName(target.Uplink)
+			if there != colo.Name && (isBehindNorthway(there) || isBehindNorthway(colo.Name)) {
+				vote.State, vote.Detail, vote.Since = VoteDown, "timeout", testNow
+			}
+			sheet.Votes = append(sheet.Votes, vote)
+		}
+		f.Sheets = append(f.Sheets, Heard{Sheet: sheet})
+	}
+	v := Judge(n, f)
+
+	var lines []string
+	for _, name := range []string{"ams/northway", "iad/eastlink"} {
+		verdict := v.Uplinks[n.uplinkNamed(t, name)]
+		lines = append(lines, fmt.Sprintf("%s  %-4s  %s", name, verdict.State, verdict.Reason))
+		for _, c := range verdict.Votes {
+			line := fmt.Sprintf("  %-10s  %-4s", c.Observer, c.Vote.State)
+			if c.SetAside != "" {
+				line += "  set aside by " + c.SetAside
+			}
+			lines = append(lines, strings.TrimRight(line, " "))
+		}
+	}
+	for i, upstream := range v.Upstreams {
+		if upstream.State == UpstreamFailing {
+			lines = append(lines, n.upstreams[i]+" is failing")
+		}
+	}
+
+	page, err := os.ReadFile("../docs/internals/health.md")
+	if want := "\n\n    " + strings.Join(lines, "\n    ") + "\n\n"; err != nil || !strings.Contains(string(page), want) {
+		t.Errorf("the page lacks this result (%v):%s", err, want)
+	}
+}

@@ -1,0 +1,182 @@
+package steering
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+var switchRules = flag.Bool("rules", false, "run TestEachRuleIsNeeded, which takes some minutes")
+
+const (
+	worldsPackage = "../cmd/leeward/internal/node/daemon"
+	neededBy      = "Needed by: "
+)
+
+// describedRule is a rule with the comment of its function.
+type describedRule struct {
+	name     string
+	reason   string // the comment, without the name of the function
+	neededBy string // a stored world, or a test
+}
+
+// describeRules returns all rules, in the order of their lists.
+func describeRules(t *testing.T) (list []describedRule) {
+	comments := functionComments(t)
+	for rules := range allRules.lists() {
+		for _, one := range rules.Seq2() {
+			function := runtime.FuncForPC(one.FieldByName("apply").Pointer()).Name()
+			function = strings.TrimPrefix(function, "leeward/steering.")
+
+			comment := strings.Join(strings.Fields(comments[function]), " ")
+			reason, evidence, _ := strings.Cut(strings.TrimPrefix(comment, function+" "), " "+neededBy)
+			list = append(list, describedRule{one.FieldByName("name").String(), reason, evidence})
+		}
+	}
+	return list
+}
+
+func functionComments(t *testing.T) map[string]string {
+	comments := map[string]string{}
+	files, _ := filepath.Glob("judge*.go")
+	for _, name := range files {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, declaration := range file.Decls {
+			if f, ok := declaration.(*ast.FuncDecl); ok && f.Recv == nil {
+				comments[f.Name.Name] = f.Doc.Text()
+			}
+		}
+	}
+	return comments
+}
+
+// test returns the package and the name of the test that needs a rule. The package is "" if there is no such test.
+func (r describedRule) test() (dir, name string) {
+	if _, err := os.Stat(worldsPackage + "/testdata/worlds/" + r.neededBy + ".txt"); err == nil {
+		return worldsPackage, "TestWorldsThatFailed/" + r.neededBy
+	}
+
+	for _, dir := range []string{".", "../cluster/probe", worldsPackage} {
+		files, _ := filepath.Glob(dir + "/*_test.go")
+		for _, file := range files {
+			text, _ := os.ReadFile(file)
+			if strings.Contains(string(text), "\nfunc "+r.neededBy+"(t *testing.T)") {
+				return dir, r.neededBy
+			}
+		}
+	}
+	return "", ""
+}
+
+func TestEachRuleNamesItsWorld(t *testing.T) {
+	names := map[string]bool{}
+	for _, r := range describeRules(t) {
+		if dir, _ := r.test(); dir == "" {
+			t.Errorf("rule %s: its comment must end with %q and a stored world or a test, not %q",
+				r.name, neededBy, r.neededBy)
+		}
+		if names[r.name] {
+			t.Errorf("two rules have the name %s", r.name)
+		}
+		names[r.name] = true
+	}
+}
+
+// TestEachRuleIsNeeded switches each rule off in turn. The world that its comment names must then fail.
+func TestEachRuleIsNeeded(t *testing.T) {
+	if !*switchRules {
+		t.Skip("it runs only with -rules")
+	}
+
+	programs, buildDir := map[string]string{}, t.TempDir()
+	for _, r := range describeRules(t) {
+		t.Run(r.name, func(t *testing.T) {
+			dir, test := r.test()
+			if programs[dir] == "" {
+				programs[dir] = buildWithSwitch(t, dir, buildDir)
+			}
+
+			run := func(without string) (string, error) {
+				cmd := exec.Command(programs[dir], "-test.run=^"+strings.ReplaceAll(test, "/", "$/^")+"$")
+				cmd.Dir, cmd.Env = dir, append(os.Environ(), "CI=true", withoutRules+"="+without)
+				out, err := cmd.CombinedOutput()
+				return string(out), err
+			}
+			if out, err := run(""); err != nil {
+				t.Fatalf("%s fails with all rules:\n%s", test, out)
+			}
+			if out, _ := run(r.name); !strings.Contains(out, "--- FAIL: "+test+" ") {
+				t.Errorf("%s does not fail without the rule: name a world that needs it, or delete it\n%s", test, out)
+			}
+		})
+	}
+}
+
+// buildWithSwitch compiles the tests of a package so that they obey the variable withoutRules.
+func buildWithSwitch(t *testing.T, dir, buildDir string) (program string) {
+	if dir == "." {
+		return os.Args[0]
+	}
+
+	overlay := filepath.Join(buildDir, "overlay.json")
+	text, _ := json.Marshal(map[string]any{"Replace": map[string]string{"judge_switch.go": "judge_switch_test.go"}})
+	if err := os.WriteFile(overlay, text, 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	program = filepath.Join(buildDir, filepath.Base(dir))
+	build := exec.Command("go", "test", "-vet=off", "-overlay", overlay, "-c", "-o", program, dir)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return program
+}
+
+// TestRulesInManual compares the tables of rules in the manual with the comments. Each table follows a line with the
+// name of its first rule, and ends before the first rule of the next. -update writes them.
+func TestRulesInManual(t *testing.T) {
+	const file, begin, end = "../docs/internals/health.md", "<!-- rules from ", "<!-- end of rules -->\n"
+	old, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	parts, rules := strings.Split(string(old), begin), describeRules(t)
+	for i := 1; i < len(parts); i++ {
+		var table strings.Builder
+		fmt.Fprintf(&table, "%s -->\n\n| rule | what it does, and why | needed by |\n|---|---|---|\n", rules[0].name)
+		for len(rules) > 0 && (i == len(parts)-1 || !strings.HasPrefix(parts[i+1], rules[0].name+" ")) {
+			fmt.Fprintf(&table, "| `%s` | %s | `%s` |\n", rules[0].name, rules[0].reason, rules[0].neededBy)
+			rules = rules[1:]
+		}
+		if len(rules) == 0 && i < len(parts)-1 {
+			t.Fatalf("%s: no later rule has the name in %q", file, begin+strings.Fields(parts[i+1])[0])
+		}
+
+		_, after, _ := strings.Cut(parts[i], end)
+		parts[i] = table.String() + "\n" + end + after
+	}
+
+	switch text := strings.Join(parts, begin); {
+	case len(rules) > 0:
+		t.Errorf("%s has no table of rules", file)
+	case *update:
+		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	case text != string(old):
+		t.Errorf("%s differs from the comments of the rules: run this test with -update", file)
+	}
+}
