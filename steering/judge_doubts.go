@@ -74,7 +74,6 @@ func (h *hearing) doubtSingleAddress() {
 	for i := range h.votes {
 		c := &h.votes[i]
 		c.fromItself = slices.Contains(h.Addresses[c.Observer], h.target.Addr)
-		c.fromElsewhere = h.host != "" && !c.fromItself
 		c.Blind = c.Blind && h.target.Uplink != NoUplink // outside colos, doubtBadLine decides
 		h.applyAll(h.rules.doubts, c)
 	}

@@ -126,48 +126,40 @@ func (in *input) showsOwnLoss(s ServiceVerdict) bool {
 	return isLossy || slices.ContainsFunc(s.Votes, findsLoss)
 }
 
-// withoutLossyWitnesses removes the votes on a witness that loses packets within its own upstream. Otherwise the nodes
-// behind other upstreams would take its loss for a fault of their lines.
-func withoutLossyWitnesses(in input) input {
-	isLossy := func(h *Heard, v Vote) bool { return h.isRecent() && losesOwnWitness(in.network, h, v) }
-	in.Sheets = in.withoutWitnesses(isLossy, func(Vote) bool { return true })
-	return in
-}
-
 // withoutDeadWitnesses removes the failed votes on a witness that no node reaches, although one that misses it reaches
 // another colo. Otherwise a witness that is switched off would make nodes look blind in the next outage.
 //
 // Needed by: witness_dies_too
 func withoutDeadWitnesses(in input) input {
-	isDead := func(h *Heard, v Vote) bool {
-		return in.isFresh(h) && v.isLost() && visibilityOf(in.network, h.Sheet.Colo, h.Sheet.Votes).reachesTarget
-	}
-	in.Sheets = in.withoutWitnesses(isDead, Vote.isLost)
-	return in
-}
-
-// withoutWitnesses finds the witnesses that nobody reaches well, and on which some vote proves that they are useless.
-// It returns the sheets without the votes on these that are to be removed.
-func (in *input) withoutWitnesses(proves func(*Heard, Vote) bool, remove func(Vote) bool) []Heard {
-	n, useless := in.network, map[TargetID]bool{}
-	for i := range in.Sheets {
-		for _, v := range in.Sheets[i].Sheet.Votes {
-			isMissed := !v.isClean() && n.isWitness(v.Target) && v.Target != queriesID
-			if isMissed && !in.anyVotes(v.Target, Vote.isClean) && proves(&in.Sheets[i], v) {
-				useless[v.Target] = true
-			}
-		}
-	}
-	if len(useless) == 0 {
-		return in.Sheets
+	dead := in.deadWitnesses()
+	if len(dead) == 0 {
+		return in
 	}
 
-	return util.Map(in.Sheets, func(h Heard) Heard {
-		stays := func(v Vote) bool { return !useless[v.Target] || !remove(v) || losesOwnWitness(n, &h, v) }
+	in.Sheets = util.Map(in.Sheets, func(h Heard) Heard {
+		stays := func(v Vote) bool { return !dead[v.Target] || !v.isLost() || losesOwnWitness(in.network, &h, v) }
 		h.Sheet = new(*h.Sheet)
 		h.Sheet.Votes = util.Filter(h.Sheet.Votes, stays)
 		return h
 	})
+	return in
+}
+
+func (in *input) deadWitnesses() map[TargetID]bool {
+	n, dead := in.network, map[TargetID]bool{}
+	for i := range in.Sheets {
+		h := &in.Sheets[i]
+		for _, v := range h.Sheet.Votes {
+			isMissed := in.isFresh(h) && v.isLost() && n.isWitness(v.Target) && v.Target != queriesID
+			if !isMissed || in.anyVotes(v.Target, Vote.isClean) {
+				continue
+			}
+			if visibilityOf(n, h.Sheet.Colo, h.Sheet.Votes).reachesTarget {
+				dead[v.Target] = true
+			}
+		}
+	}
+	return dead
 }
 
 // losesOwnWitness reports whether v is a vote on a witness behind the observer's upstream that answers only at times.

@@ -121,8 +121,7 @@ type isolation struct {
 	alone       string // as Verdicts.Alone
 	aloneSince  time.Time
 	selfIsBlind bool
-	blindAt     time.Time // when its colo was last blind, since it has been alone
-	homeColo    int       // the colo that answers before all others, or noColo
+	homeColo    int // the colo that answers before all others, or noColo
 }
 
 // isConnected reports whether this node hears nodes outside its colo. A connected node ignores the down votes of
@@ -150,12 +149,9 @@ func findIsolation(in *input, blind map[string]bool, before isolation) isolation
 
 	found.alone, found.aloneSince = alone, in.Now.Truncate(time.Millisecond)
 	if !before.isConnected() {
-		found.aloneSince, found.blindAt = before.aloneSince, before.blindAt
+		found.aloneSince = before.aloneSince
 	}
-	if allBlind {
-		found.blindAt = in.Now
-	}
-	if !allBlind && !in.rules.stillBlind.any(&loneNode{in, found.blindAt}) {
+	if !allBlind {
 		return found
 	}
 
@@ -168,18 +164,6 @@ func findIsolation(in *input, blind map[string]bool, before isolation) isolation
 
 // isElsewhere reports whether an observer is not in this node's colo.
 func (f *Facts) isElsewhere(h *Heard) bool { return h.Sheet.Colo == "" || h.Sheet.Colo != f.Self.Colo }
-
-// loneNode is this node, while it hears nobody outside its colo.
-type loneNode struct {
-	*input
-	blindAt time.Time
-}
-
-// wasJustBlind keeps a node in a colo blind for a moment. When its line returns, its votes rise one by one, and those
-// that have not risen yet would take healthy colos out.
-func wasJustBlind(l *loneNode) bool {
-	return l.Self.Colo != "" && l.Now.Sub(l.blindAt) < afterReconnect
-}
 
 // queriesID is the target ID in a QueryVote. Earlier releases treat it as that of an unknown service.
 const queriesID = TargetID(0xa5ced4) | serviceBit

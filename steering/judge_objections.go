@@ -34,22 +34,6 @@ func isConfirmedDown(c *count) bool {
 	return c.threshold == VoteDown && c.was.state == VoteDown && c.hasMajority()
 }
 
-// learnFromOthers lets a node that has just returned take the state of its own server from the nodes outside, if none
-// of them says up. It has missed the failure, and would skip the recovery delay.
-func learnFromOthers(c *count) targetHistory {
-	was := c.was
-	saysUpOutside := func(v Counted) bool { return v.isOutside() && c.saysUp(v) }
-	if !c.lines.hasJustJoined() || slices.ContainsFunc(c.used, saysUpOutside) {
-		return was
-	}
-
-	was.isLearned = true
-	if slices.ContainsFunc(c.used, func(v Counted) bool { return v.fromItself && v.Observer == c.Self.Name }) {
-		was.up, was.state = false, c.threshold
-	}
-	return was
-}
-
 // isPastFailure counts a vote as up if its probes pass again, while the address is up. That failure has changed no
 // verdict, and must not add to a later one.
 //
@@ -122,16 +106,6 @@ func (c *count) coloSaysUp(without string) bool {
 //
 // Needed by: TestQuorumForAddresses
 func coloWinsTie(c *count) string { return noMajorityIf(c.isTie() && c.coloSaysUp("")) }
-
-// outsidersWinTie lets up votes win a tie against silence if all their nodes are known to run on other servers. They
-// show that the server can be reached, so the silence is that of one path.
-func outsidersWinTie(c *count) string {
-	reaches := func(v Counted) bool {
-		isBelieved := !v.doubted || c.threshold == VoteDown
-		return v.Fresh && v.fromElsewhere && v.Vote.isClean() && isBelieved
-	}
-	return noMajorityIf(c.isTie() && !c.isAnswered() && len(c.bad) <= util.Count(c.all, reaches))
-}
 
 // newSilenceLosesTie makes a tie wait while the silence has only just begun. The evidence that the observer's own line
 // has failed arrives a moment later.

@@ -99,10 +99,6 @@ func (d *damping) rampAfterFailure(measured State) (last Ramp) {
 	return last
 }
 
-// wasStaleLoss starts no ramp when the loss of a single address ends after its votes had gone. Nobody knows since when
-// it has worked.
-func wasStaleLoss(d *damping) bool { return d.uplink == NoUplink && d.before.Stale }
-
 // wasMistake starts no ramp when the loss of a single address ends within seconds, because no real loss is forgotten so
 // soon. After earlier changes it must end within one second: the ramp also calms a verdict that comes and goes.
 //

@@ -27,8 +27,7 @@ type rules struct {
 	preparations []rule[func(input) input]
 
 	// How good is each observer's line, for its votes on uplinks?
-	impairments       tests[*observer] // its bad votes on other colos do not count
-	stillBlind        tests[*loneNode]
+	impairments       tests[*observer]       // its bad votes on other colos do not count
 	familyImpairments tests[*observerFamily] // the same, in one address family
 	borders           []rule[func(*Network, []path) []string]
 
@@ -71,7 +70,6 @@ type rules struct {
 var allRules = rules{
 	preparations: []rule[func(input) input]{
 		{"lost-heartbeats", awaitLostHeartbeats},
-		{"lossy-witness", withoutLossyWitnesses},
 		{"dead-witness", withoutDeadWitnesses},
 	},
 
@@ -79,15 +77,10 @@ var allRules = rules{
 		{"cut-off", isCutOff},
 		{"deaf", isDeaf},
 		{"lossy-line", hasLossyLine},
-		{"lost-both-colos", hasLostBothColos},
 		{"loses-everywhere", losesEverywhere},
 	},
 	familyImpairments: tests[*observerFamily]{
 		{"blind-family", isBlindInFamily},
-		{"family-lost-both-colos", hasLostBothInFamily},
-	},
-	stillBlind: tests[*loneNode]{
-		{"votes-rise-slowly", wasJustBlind},
 	},
 	borders: []rule[func(*Network, []path) []string]{
 		{badBorder, badBorders},
@@ -97,10 +90,8 @@ var allRules = rules{
 	},
 	strongSigns: tests[*evidence]{
 		{"lost-three-networks", hasLostNetworks},
-		{"lost-all-colos", hasLostColos},
 	},
 	weakSigns: tests[*evidence]{
-		{"missed-by-healthy-node", isMissedByHealthyNode},
 		{"missed-by-two", isMissedByTwo},
 		{"reaches-nothing-else", reachesNothingElse},
 		{"faults-everywhere", findsFaultsEverywhere},
@@ -144,9 +135,6 @@ var allRules = rules{
 			},
 		},
 		nodes: {
-			histories: []rule[func(*count) targetHistory]{
-				{"returning-node-learns", learnFromOthers},
-			},
 			asUp: tests[countedVote]{
 				{"past-failure", isPastFailure},
 			},
@@ -155,7 +143,6 @@ var allRules = rules{
 			},
 			objections: []rule[func(*count) string]{
 				{"colo-wins-tie", coloWinsTie},
-				{"outsider-wins-tie", outsidersWinTie},
 				{"new-silence-loses-tie", newSilenceLosesTie},
 				{"tie-awaits-node", tieAwaitsNode},
 				{"late-pages-lose-tie", latePagesLoseTie},
@@ -195,7 +182,6 @@ var allRules = rules{
 		{"repeated-cuts", isCutAgainAndAgain},
 	},
 	falseLoss: tests[*damping]{
-		{"stale-loss", wasStaleLoss},
 		{"short-mistake", wasMistake},
 	},
 	rampVotes: []rule[func(*damping, Counted) bool]{

@@ -349,14 +349,6 @@ func (e *evidence) weigh(w Vote) (since time.Time, failsWithHosts bool) {
 // Needed by: ipv6_only_seen_by_itself
 func hasLostNetworks(e *evidence) bool { return e.networks == several }
 
-// hasLostColos fits an observer that is cut off from the other colos. Its votes on single addresses are then no better
-// than those on uplinks.
-func hasLostColos(e *evidence) bool { return e.colos.otherColos > 0 && e.colos.cutOff() }
-
-// isMissedByHealthyNode fits an observer that has lost two hosts, while a node that reaches others misses the
-// observer's own host. A line that fails in part does this.
-func isMissedByHealthyNode(e *evidence) bool { return e.hosts > 1 && e.outdoneBy > 0 }
-
 // isMissedByTwo fits an observer that has lost a host, while two other nodes lose packets to its own. In a burst of
 // loss, it may have missed only one host so far.
 //

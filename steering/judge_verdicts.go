@@ -123,11 +123,10 @@ type Counted struct {
 	// SetAside names the rule by which a fresh vote does not count, or is "". docs/internals/health.md has the rules.
 	SetAside string
 
-	doubted       bool // the observer may be the cause of this vote, see trust
-	explained     bool // it is the cause
-	wasLossy      bool // it is lossy, or has just been
-	fromItself    bool // the observer runs on the host of the target
-	fromElsewhere bool // another node does
+	doubted    bool // the observer may be the cause of this vote, see trust
+	explained  bool // it is the cause
+	wasLossy   bool // it is lossy, or has just been
+	fromItself bool // the observer runs on the host of the target
 
 	doubtedAt time.Time // when there was last evidence for doubted
 	refuted   VoteState // in which other nodes have shown it to be the fault of its path; VoteUp: none

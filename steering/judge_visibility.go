@@ -234,33 +234,6 @@ func (in *input) isReachedWell(t Target) bool {
 	})
 }
 
-// hasLostBothColos fits an observer in a network of three colos that has lost the other two, while one of them reaches
-// the other. Two colos are too few to call it blind, but they are not both down.
-func hasLostBothColos(o *observer) bool { return o.hasLostBoth(o.Sheet.Votes) }
-
-// hasLostBoth is hasLostBothColos for all votes of the observer, or for those of one family.
-func (o *observer) hasLostBoth(votes []Vote) bool {
-	n := o.in.network
-	if len(n.colos) != 3 {
-		return false
-	}
-	s := visibilityOf(n, o.Sheet.Colo, votes)
-	if s.otherColos != 2 || s.reachesTarget || s.reachesWitness {
-		return false
-	}
-
-	reachesThird := func(other Heard) bool {
-		isUpInThird := func(v Vote) bool {
-			t, isElsewhere := o.targetElsewhere(v)
-			_, isCompared := findVote(votes, v.Target)
-			isCompared = isCompared || len(votes) == len(o.Sheet.Votes)
-			return isElsewhere && isCompared && v.isSteadyUp() && n.ColoName(t.Uplink) != other.Sheet.Colo
-		}
-		return o.in.isFresh(&other) && other.Sheet.Colo != o.Sheet.Colo && slices.ContainsFunc(other.Sheet.Votes, isUpInThird)
-	}
-	return slices.ContainsFunc(o.in.Sheets, reachesThird)
-}
-
 // observerFamily is an observer with its votes on the uplinks and witnesses of one address family.
 type observerFamily struct {
 	*observer
@@ -299,9 +272,6 @@ func hasLostFamily(n *Network, colo string, votes []Vote) bool {
 	missesWitness := func(v Vote) bool { return n.isWitness(v.Target) && !v.isClean() }
 	return s.otherColos > 0 && s.blind() && slices.ContainsFunc(votes, missesWitness)
 }
-
-// hasLostBothInFamily is hasLostBothColos for a colo that loses one address family, and has no witness.
-func hasLostBothInFamily(o *observerFamily) bool { return o.hasLostBoth(o.votes) }
 
 // reachesWitness reports whether s has a clean vote on a witness. Such a vote shows that the observer's line loses no
 // packets. With more than two colos, a witness behind the observer's own upstream does not count, because the loss may

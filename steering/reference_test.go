@@ -163,25 +163,6 @@ func (s *reference) losesOwnWitness(h Heard, v Vote) bool {
 	})
 }
 
-// hasLostBoth reports whether the observer reaches neither of the two other colos and no witness, while a fresh observer
-// elsewhere reaches one of them from outside.
-func (s *reference) hasLostBoth(sheet *Sheet) bool {
-	colos, _, targets, witnesses := s.reachedByObserver(sheet)
-	if len(s.n.colos) != 3 || len(colos) != 2 || targets+witnesses > 0 {
-		return false
-	}
-	for _, h := range s.f.Sheets {
-		for _, v := range h.Sheet.Votes {
-			at := s.coloAt(v.Target)
-			if s.fresh(h) && h.Sheet.Colo != sheet.Colo && at != "" && at != sheet.Colo && at != h.Sheet.Colo &&
-				v.State == VoteUp && !v.Turning {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // missesDeadWitness reports whether a vote misses a witness that a fresh observer who reaches another colo misses, too,
 // and that none reaches.
 func (s *reference) missesDeadWitness(v Vote) bool {
@@ -232,7 +213,7 @@ func (s *reference) isBlindTo(sheet *Sheet, t Target) bool {
 // While the network is connected, this applies to all observers that
 // are cut off. Otherwise it applies only to blind ones. It always applies to those with a lossy line.
 func (s *reference) isIgnored(sheet *Sheet, t Target) bool {
-	if s.hasLossyLine(sheet) || s.hasLostBoth(sheet) || s.connected() && s.isBlindTo(sheet, t) {
+	if s.hasLossyLine(sheet) || s.connected() && s.isBlindTo(sheet, t) {
 		return true
 	}
 	if s.connected() {
@@ -375,7 +356,7 @@ func describeVerdicts(v *Verdicts) (lines []string) {
 
 // inReference has the rules that the reference models. The simulated worlds test the others.
 var inReference = rulesWithout(
-	"lossy-witness", "lost-heartbeats", "loses-everywhere", "family-lost-both-colos", "votes-rise-slowly", "lossy-path",
+	"lost-heartbeats", "loses-everywhere", "lossy-path",
 	"missing-vote", "unreached-uplink", "one-unsteady-observer", "changes-while-alone", "ramp-only-after-move",
 	"loss-inside-colo", "clean-third-colo", "learns-loss", "no-way-back", "third-colo",
 )
