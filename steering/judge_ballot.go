@@ -239,7 +239,7 @@ func (box *ballotBox) weigh(t *Target, before *Verdict, known defects) targetVot
 	}
 	h.explain()
 
-	sorted := h.setAside()
+	sorted := h.usableVotes()
 	sorted.isByNode = isByNode
 	return sorted
 }
@@ -259,7 +259,7 @@ func (in *input) isCountedByNode(t *Target, votes []Counted) bool {
 	return s != nil && s.byAddress
 }
 
-// setAside returns the votes that count: the fresh votes from outside the target's colo or, if there are none, the
+// usableVotes returns the votes that count: the fresh votes from outside the target's colo or, if there are none, the
 // fresh votes from inside. Each vote that a rule sets aside keeps the name of that rule.
 //
 //	fresh vote                                                                   counts
@@ -270,7 +270,7 @@ func (in *input) isCountedByNode(t *Target, votes []Counted) bool {
 //	bad, by a blind observer, on an address outside colos                        no
 //	bad, by a blind observer outside the colo, while this node is connected      no
 //	any other                                                                    yes
-func (h *hearing) setAside() targetVotes {
+func (h *hearing) usableVotes() targetVotes {
 	anySees := slices.ContainsFunc(h.votes, func(c Counted) bool { return c.Fresh && !c.Blind })
 	anyTrusted := slices.ContainsFunc(h.votes, func(c Counted) bool { return c.Fresh && !c.doubted })
 	colo := h.network.ColoName(h.target.Uplink)

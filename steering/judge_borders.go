@@ -90,7 +90,7 @@ func doubtfulTargets(paths []path) map[TargetID]bool {
 // IsDoubtful reports whether a target, or another target behind its upstream, shows signs of loss. If so, all observers
 // should probe it more often. An observer that waited for a failure of its own would delay the verdict. v may be nil.
 func (v *Verdicts) IsDoubtful(id TargetID) bool {
-	return v != nil && (v.lines.doubtful[id] || v.doubtfulServices[id])
+	return v != nil && (v.lines.needsProbes[id] || v.doubtfulServices[id])
 }
 
 // average is the mean of some numbers. Without numbers it is 0.

@@ -15,8 +15,8 @@ type electorate uint8
 const (
 	// providerGroups have one vote each on a target in a colo, see groupVotes. A tie means up.
 	providerGroups electorate = iota
-	// nodes have one vote each on a single address, see isCountedByNode. Half of them are a majority, because the node
-	// that says up may run on the failed server, and reach it when no other node does.
+	// nodes have one vote each on a single address, see isCountedByNode. Half of them are a majority, wherever they
+	// run. That is for clusters of two, in which the node on a failed server may reach it when no other does.
 	nodes
 	// ownColo means that no vote from outside the target's colo counts. Each node has one vote, and a tie means up.
 	ownColo

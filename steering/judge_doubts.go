@@ -11,10 +11,14 @@ import (
 	"leeward/internal/util"
 )
 
-// This file has the rules that find votes which their own observers may have caused. A doubted vote counts only if all
-// fresh votes on its target are doubted. An explained vote never counts.
+// This file has the rules that find votes which their own observers may have caused. Any of them can mark a vote in two
+// degrees:
+//
+//	doubted                  the observer may be the cause: the vote counts only if all fresh votes are doubted
+//	doubted and explained    the observer is the cause: the vote never counts
 
-// voteRules return a vote with what they have found. The second result says whether the rule fits.
+// voteRules get a copy of a vote, and return it with their marks. The second result says whether the rule fits. If it
+// does not, the copy is discarded.
 type voteRules []rule[func(*hearing, Counted) (Counted, bool)]
 
 // hearing weighs the votes on one target.
@@ -154,7 +158,7 @@ func (h *hearing) allOthersReach(c Counted) bool {
 }
 
 // loneSilence returns the vote that finds the target silent or lossy, if no other vote finds a failure. Otherwise it
-// returns nil.
+// returns nil. Votes that are already doubted are left out.
 func (h *hearing) loneSilence() *Counted {
 	at := slices.IndexFunc(h.votes, h.findsFailure)
 	if at < 0 || util.Count(h.votes, h.findsFailure) > 1 {
@@ -185,7 +189,12 @@ func (h *hearing) findsFailure(c Counted) bool {
 
 // isOutvoted reports whether the observer has lost another host at the same time, which a third node reaches.
 func (h *hearing) isOutvoted(c Counted) bool {
-	lag := h.lines.of(c.Observer, h.target).outvoted[c.Vote.State].Sub(c.Vote.Since)
+	at, isKnown := h.lines.of(c.Observer, h.target).outvoted[c.Vote.State]
+	if !isKnown {
+		return false
+	}
+
+	lag := at.Sub(c.Vote.Since)
 	return lag.Abs() < afterReconnect || (lag > 0 && h.old(c).doubted)
 }
 
@@ -207,13 +216,14 @@ type wayBack struct {
 	line  trust // of the node on the target
 }
 
+// wayBackOf looks for the node on the target among the accusers of c's observer.
 func (h *hearing) wayBackOf(c Counted) wayBack {
 	vote, fails := h.lines.of(c.Observer, h.target).accusers[h.host]
 	return wayBack{vote, fails, h.lines.of(h.host, h.target)}
 }
 
 // doubtMutualLoss doubts a silence if the node on the target misses the observer's host, too. Loss between two servers
-// may be on either line, and each node would otherwise take the other out.
+// may be on either line, and each node would otherwise take the other out. A lossy vote is even explained.
 //
 // Needed by: cut_path_before_a_lossy_node
 func doubtMutualLoss(h *hearing, c Counted) (Counted, bool) {
@@ -314,10 +324,8 @@ func (in *input) recentDefects() defects {
 }
 
 // doubtWrongAnswer doubts a rate limit, a bad certificate, or an answer that the observer gets from all hosts, if no
-// other node gets it. A node with an old CA would take every server out. It fits every wrong answer, so that no later
-// rule blames a path for it.
-//
-// A node that reaches the address proves the defect. The proof holds while the answer stays the same.
+// other node gets it. A node with an old CA would take every server out. If another node reaches the address, the vote
+// is explained for as long as the answer stays the same.
 //
 // Needed by: old_ca_on_one_node
 func doubtWrongAnswer(h *hearing, c Counted) (Counted, bool) {
@@ -325,6 +333,7 @@ func doubtWrongAnswer(h *hearing, c Counted) (Counted, bool) {
 		return c, false
 	}
 
+	// From here on the rule fits, even if it marks nothing: no later rule may blame a path for a wrong answer.
 	answer, key := c.Vote.failure(), defect{c.Observer, c.Vote.Detail}
 	if util.Count(h.votes, func(o Counted) bool { return o.Fresh && o.Vote.failure() == answer }) > 1 {
 		delete(h.defects, key)

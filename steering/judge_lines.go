@@ -16,12 +16,12 @@ type lines struct {
 	now  time.Time
 	isolation
 
-	trust      trustTable
-	unreliable map[string]string   // by observer: the rule by which its bad votes on uplinks do not count
-	lostFamily map[observed]string // the same, for the targets of one address family
-	unread     []string            // nodes that are heard, but whose bulletins do not arrive
-	badBorders [families][]string  // upstreams that lose packets at their border
-	doubtful   map[TargetID]bool   // targets of uplinks that need extra probes
+	trust       trustTable
+	unreliable  map[string]string   // by observer: the rule by which its bad votes on uplinks do not count
+	lostFamily  map[observed]string // the same, for the targets of one address family
+	unread      []string            // nodes that are heard, but whose bulletins do not arrive
+	badBorders  [families][]string  // upstreams that lose packets at their border
+	needsProbes map[TargetID]bool   // targets of uplinks that need extra probes
 
 	reconnected time.Time // when this node last heard other nodes again, after it was alone
 }
@@ -63,7 +63,7 @@ func assessLines(in *input) *lines {
 	}
 
 	l.unreliable, l.lostFamily = findUnreliable(observers, blind, l.isConnected())
-	l.badBorders, l.doubtful = judgePaths(in, l)
+	l.badBorders, l.needsProbes = judgePaths(in, l)
 	return l
 }
 

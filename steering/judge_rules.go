@@ -2,7 +2,7 @@ package steering
 
 // rule is a small function with a name. Its comment says which failure needs it.
 type rule[F any] struct {
-	name  string // as leeward status --votes and the manual show it
+	name  string // as in the manual; leeward status --votes shows it if the rule sets a vote aside
 	apply F
 }
 
@@ -40,7 +40,7 @@ type rules struct {
 	// The first of these that fits replaces the result.
 	corrections []rule[func(*trustCheck, family) (trust, bool)]
 
-	// Which votes count? hearing.setAside has the chart.
+	// Which votes count? hearing.usableVotes has the chart.
 	doubts       voteRules // all apply, to each vote on a single address
 	loneSilence  voteRules // all apply, to the only vote that finds a single address silent
 	explanations voteRules // the first that fits applies, to each vote on any target

@@ -22,14 +22,14 @@ type survey struct {
 	colos     visibility
 
 	wrongHosts   few[endpoint] // including its own
-	reachesOwn   bool          // a check of its own host passes
+	reachesOwn   bool          // by its bulletin, a check of its own host passes
 	wrongAnswers few[Vote]
 
-	others    []*Heard        // the nodes with which it is compared
-	accusers  map[string]Vote // see trust
-	outdone   bool            // one of them reaches a host without a loss
-	missedBy  int             // how many of the accusers hear any host, and still lose packets
-	outdoneBy int             // how many reach another host without a loss
+	others          []*Heard        // the nodes with which it is compared
+	accusers        map[string]Vote // see trust
+	outdone         bool            // one of them reaches a host without a loss
+	missedBy        int             // how many of the accusers hear any host, and still lose packets
+	healthyAccusers int             // how many of the accusers reach another host without a loss
 }
 
 // loss is a vote that a service is silent or lossy. It may also be a vote that is about to change to that.
@@ -249,7 +249,7 @@ func (s *survey) addAccuser(other *survey, own []netip.Addr) {
 		s.missedBy++
 	}
 	if other.reaches() {
-		s.outdoneBy++
+		s.healthyAccusers++
 	}
 }
 

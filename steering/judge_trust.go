@@ -23,9 +23,11 @@ import (
 //	a weak sign fits                                                             doubtful
 //	anything else                                                                trusted
 //
-// The list of corrections may then change this. A loss is no evidence if half of the other nodes have it, too, because
-// then the host itself is dead. And a line that has carried packets since an address fell silent does not explain that
-// silence.
+// The list of corrections may then change this.
+//
+// The signs count only the observer's own losses: if half of the other nodes have lost a host, too, that host is dead.
+// But once the observer is doubtful, this applies to all its silent votes, also on that host. Only votes that went down
+// before its trouble began are still believed.
 type trust struct {
 	blind, doubtful, deaf bool
 	witnessed             bool      // a witness shows the fault of its line
@@ -34,7 +36,7 @@ type trust struct {
 
 	unplugged bool                    // only for this node: the fault of its line hits its own addresses, too
 	defect    Vote                    // the wrong answer that it gets from every host
-	accusers  map[string]Vote         // by other node: its bad vote on the observer's host
+	accusers  map[string]Vote         // by other node: its bad vote on this observer's own host
 	outvoted  map[VoteState]time.Time // when it last lost a host that another node reaches from outside
 }
 
@@ -360,7 +362,9 @@ func isMissedByTwo(e *evidence) bool { return e.hosts > 0 && e.missedBy > 1 }
 //
 // Needed by: cut_after_a_confirmed_failure
 func reachesNothingElse(e *evidence) bool {
-	return e.hosts > 0 && !e.reaches() && e.hosts+e.outdoneBy > 1
+	hasLostTwo := e.hosts > 1
+	hasLostOneAndIsMissed := e.hosts == 1 && e.healthyAccusers > 0
+	return !e.reaches() && (hasLostTwo || hasLostOneAndIsMissed)
 }
 
 // findsFaultsEverywhere fits an observer that loses packets to a host, and finds a fault at each of its other hosts. A

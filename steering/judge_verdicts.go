@@ -18,7 +18,7 @@ type State uint8
 
 // The states from best to worst, except for Unknown, which counts as up.
 const (
-	Unknown State = iota // no vote was ever received
+	Unknown State = iota // no vote has counted yet, or all were withdrawn
 	Up
 	AtRisk
 	Down
@@ -46,7 +46,7 @@ func parseState[S ~uint8](s *S, what string, names []string, text []byte) error 
 
 // Verdict is the conclusion of a node about one uplink or service.
 type Verdict struct {
-	State    State     // decides the answers: Drained during a drain, otherwise the same as Measured
+	State    State     // decides the answers: Measured, unless a drain, loss or a failing upstream makes it worse
 	Measured State     // state that follows from the votes; drains do not matter
 	Reason   string    // explanation for the operator
 	Since    time.Time // last change of State
