@@ -43,7 +43,7 @@ type Facts struct {
 //	question                              start at            remembers
 //	how good is each observer's line?     judge_lines.go      lines
 //	which votes count?                    judge_ballot.go     defects, and the doubts in each Counted
-//	what does the quorum say?             judge_quorum.go     targetHistory
+//	what does the quorum say?             judge_quorum.go     quorumMemory
 //	what do the dampers allow?            judge_dampers.go    damperMemory
 //	who is to blame?                      judge_blame.go      blame
 //

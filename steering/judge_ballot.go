@@ -135,7 +135,7 @@ func (box *ballotBox) add(h *Heard, vote Vote) {
 			Age:      h.Age,
 			Fresh:    box.isFresh(h),
 			Blind:    impairment != "",
-			SetAside: impairment,
+			SetAside: impairment, // usableVotes clears it if the vote counts after all
 		})
 	}
 	box.votes[vote.Target] = list
@@ -278,18 +278,18 @@ func (h *hearing) usableVotes() targetVotes {
 	var inside, outside targetVotes
 	for i := range h.votes {
 		c := &h.votes[i]
-		isOutside := colo == "" || c.Colo != colo
+		isFromOtherColo := colo == "" || c.Colo != colo
 		side := &inside
-		if isOutside {
+		if isFromOtherColo {
 			side = &outside
 		}
 
 		isRefuted := c.explained || (c.doubted && anyTrusted)
-		ignoresBlind := anySees || h.target.Uplink == NoUplink || (isOutside && h.lines.isConnected())
+		ignoresBlind := anySees || h.target.Uplink == NoUplink || (isFromOtherColo && h.lines.isConnected())
 		switch {
 		case !c.Fresh:
 			c.SetAside = ""
-		case isOutside && h.lines.isBehindBadBorder(h.network, c.Colo, h.target):
+		case isFromOtherColo && h.lines.isBehindBadBorder(h.network, c.Colo, h.target):
 			c.SetAside = badBorder
 		case isRefuted, c.Blind && c.isBad() && ignoresBlind:
 			side.leftOut++

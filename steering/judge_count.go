@@ -63,7 +63,7 @@ type voteCount struct {
 
 const noMajority = "no majority"
 
-// run applies the first row that fits:
+// run applies the first row that fits. Among nodes, half are already a majority.
 //
 //	the bad voters are     and                               result
 //	none                                                     no quorum

@@ -140,7 +140,7 @@ const noVoteYet = "no vote heard yet"
 func (d *damping) wasMeasured() bool { return d.before != nil && d.before.Measured != Unknown }
 
 func (d *damping) unknown(reason string) Verdict {
-	return Verdict{Reason: reason, Votes: d.votes, newVoters: d.newVoters}
+	return Verdict{Reason: reason, Votes: d.votes, quorumMemory: quorumMemory{newVoters: d.newVoters}}
 }
 
 func (d *damping) concluded() Verdict {

@@ -18,7 +18,7 @@ import (
 //	doubted and explained    the observer is the cause: the vote never counts
 
 // voteRules get a copy of a vote, and return it with their marks. The second result says whether the rule fits. If it
-// does not, the copy is discarded.
+// does not, the copy is discarded. Only doubtWrongAnswer changes something else: the defects, which all targets share.
 type voteRules []rule[func(*hearing, Counted) (Counted, bool)]
 
 // hearing weighs the votes on one target.
@@ -101,8 +101,8 @@ func (h *hearing) explain() {
 	}
 }
 
-// doubtBadLine doubts the silence that an observer with a bad line finds, because such a node misses healthy servers.
-// A lossy line is the smaller fault, though, if the server's own node has lost all its witnesses.
+// doubtBadLine doubts the timeouts of an observer whose own line fails, because it misses healthy servers. It makes one
+// exception: the observer only loses some packets, and the server's own node has lost all its witnesses.
 //
 // Needed by: lossy_node_loses_two_hosts
 func doubtBadLine(h *hearing, c Counted) (Counted, bool) {
@@ -157,7 +157,7 @@ func (h *hearing) allOthersReach(c Counted) bool {
 	return c.Fresh && reach > 1 && reach == fresh-1
 }
 
-// loneSilence returns the vote that finds the target silent or lossy, if no other vote finds a failure. Otherwise it
+// loneSilence returns the bad vote that has got no wrong answer, if no other vote finds a failure. Otherwise it
 // returns nil. Votes that are already doubted are left out.
 func (h *hearing) loneSilence() *Counted {
 	at := slices.IndexFunc(h.votes, h.findsFailure)
@@ -187,7 +187,8 @@ func (h *hearing) findsFailure(c Counted) bool {
 	return c.Fresh || isSwallowed
 }
 
-// isOutvoted reports whether the observer has lost another host at the same time, which a third node reaches.
+// isOutvoted reports whether the observer has lost a host at the same time that a third node reaches. This may be the
+// target itself.
 func (h *hearing) isOutvoted(c Counted) bool {
 	at, isKnown := h.lines.of(c.Observer, h.target).outvoted[c.Vote.State]
 	if !isKnown {
@@ -198,8 +199,9 @@ func (h *hearing) isOutvoted(c Counted) bool {
 	return lag.Abs() < afterReconnect || (lag > 0 && h.old(c).doubted)
 }
 
-// doubtOutvoted doubts a silence if the observer is shown to be wrong about another host. Few nodes have IPv6, so its
-// vote on such an address may otherwise be the only one from outside.
+// doubtOutvoted doubts one of at most two votes if a node outside the server reaches this host, or another that the
+// observer has lost at the same time. One cut path would otherwise win a tie, or decide alone where few nodes have
+// IPv6.
 //
 // Needed by: outvoted_in_the_other_family
 func doubtOutvoted(h *hearing, c Counted) (Counted, bool) {
@@ -222,8 +224,9 @@ func (h *hearing) wayBackOf(c Counted) wayBack {
 	return wayBack{vote, fails, h.lines.of(h.host, h.target)}
 }
 
-// doubtMutualLoss doubts a silence if the node on the target misses the observer's host, too. Loss between two servers
-// may be on either line, and each node would otherwise take the other out. A lossy vote is even explained.
+// doubtMutualLoss doubts a silence if the node on the target loses packets to the observer's host, too. Loss between
+// two servers may be on either line, and each node would otherwise take the other out. A lossy vote is even explained.
+// Sudden, complete silence in both directions is not doubted, because it may as well be two closed ports.
 //
 // Needed by: cut_path_before_a_lossy_node
 func doubtMutualLoss(h *hearing, c Counted) (Counted, bool) {
@@ -232,7 +235,6 @@ func doubtMutualLoss(h *hearing, c Counted) (Counted, bool) {
 		return c, false
 	}
 
-	// Complete silence in both directions may as well be two closed ports.
 	areBothDead := c.Vote.isDead(h.Now) && back.isDead(h.Now)
 	pointsToLine := c.wasLossy || h.isOutvoted(c) || h.lines.hasJustJoined()
 	if areBothDead && !pointsToLine {

@@ -50,7 +50,7 @@ func (s *ServiceVerdict) inheritance(now time.Time) *Verdict {
 		damperMemory: damperMemory{measuredSince: s.measuredSince, lastConnected: s.lastConnected},
 		inherited:    true,
 		former:       s.ID,
-		newVoters:    now,
+		quorumMemory: quorumMemory{newVoters: now},
 	}
 }
 

@@ -154,7 +154,7 @@ func sheetsAfterRise(t testing.TB, n *Network, words string) []Heard {
 	return list
 }
 
-// The test has the rows of the tables above targetRamp() and uplinkRamp().
+// The test has the rows of the tables above targetRamp() and rampAfterFailure().
 func TestRamp(t *testing.T) {
 	n := network(t, "a: north", "b: east", "c: west", "d: south", "e: mid")
 	undrained := drain("colo:a")

@@ -40,8 +40,8 @@ func isConfirmedDown(c *count) bool {
 // Needed by: edit_and_a_line_that_flaps
 func isPastFailure(c countedVote) bool { return c.was.up && c.vote.Vote.worksAgain() }
 
-// confirmsLoss counts the server's own node as lossy if its witnesses show loss. That node cannot find loss by probing
-// itself.
+// confirmsLoss counts the up vote of the server's own node as lossy if its witnesses show loss. That node cannot find
+// loss by probing itself.
 //
 // Needed by: lossy_primary_beside_a_wiped_node
 func confirmsLoss(c countedVote) bool {
@@ -113,8 +113,8 @@ func coloWinsTie(c *count) string { return noMajorityIf(c.isTie() && c.coloSaysU
 // Needed by: lossy_node_loses_two_hosts
 func newSilenceLosesTie(c *count) string { return noMajorityIf(c.isTie() && !c.isCertain()) }
 
-// tieAwaitsNode makes a tie against silence wait for a node that may still vote up: after a start or a cut, if its
-// bulletin is missing, or if it said up before it was lost. If only blind nodes say up, the tie does not wait.
+// tieAwaitsNode delays a tie while a node that may vote up is missing: after a start or a cut, while its bulletin does
+// not arrive, or if it said up before it was lost. The old votes of a flapping line would otherwise take a server out.
 //
 // Needed by: flapping_observer_beside_a_cut_one
 func tieAwaitsNode(c *count) string {
@@ -129,6 +129,7 @@ func tieAwaitsNode(c *count) string {
 	hasJustJoined := c.lines.hasJustJoined() && c.was.up
 	lacksBulletin := c.lines.lacksVotes(c.all) && c.Now.Sub(since) < afterReconnect
 
+	// If only blind nodes say up, the tie does not wait.
 	seesUp := func(v Counted) bool { return c.saysUp(v) && !c.lines.of(v.Observer, c.target).blind }
 	return noMajorityIf((lostNodeSaidUp || hasJustJoined || lacksBulletin) && slices.ContainsFunc(c.used, seesUp))
 }

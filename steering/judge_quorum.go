@@ -192,7 +192,7 @@ func (c counter) describeLeftOut(t *targetVotes) (text string) {
 		if at := slices.IndexFunc(t.all, func(c Counted) bool { return c.Doubt != "" }); at >= 0 {
 			text = "; " + t.all[at].Doubt
 		} else if slices.ContainsFunc(t.all, func(c Counted) bool { return c.doubted && !c.Blind }) {
-			text = fmt.Sprintf("; %s left out, with losses elsewhere, too", util.Plural(t.leftOut, "node"))
+			text = fmt.Sprintf("; %s left out, whose line or path may be at fault", util.Plural(t.leftOut, "node"))
 		}
 	}
 
@@ -206,6 +206,13 @@ func (c counter) describeLeftOut(t *targetVotes) (text string) {
 const OneNode = "one node cannot tell whether the server or the way to it fails"
 
 const oneGroup = "one provider group cannot tell whether the colo or its own upstream fails"
+
+// quorumMemory is what the third stage remembers about a verdict.
+type quorumMemory struct {
+	confirmed map[TargetID]time.Time // by target: when a full quorum last found it down
+	accusers  []string               // the observers whose votes have taken it down
+	newVoters time.Time              // see lastNewVoters
+}
 
 // targetHistory has the facts from earlier verdicts that decide a close vote on a target.
 type targetHistory struct {

@@ -90,6 +90,7 @@ var allRules = rules{
 	},
 	strongSigns: tests[*evidence]{
 		{"lost-three-networks", hasLostNetworks},
+		{"lost-all-colos", hasLostColos},
 	},
 	weakSigns: tests[*evidence]{
 		{"missed-by-two", isMissedByTwo},

@@ -135,7 +135,6 @@ func TestQuorumForAddresses(t *testing.T) {
 		{"", "1: timeout before; 2: up; lost: up", "up: timeout (1 of 2 nodes: 1), no majority"},
 		{"", "1: timeout; 2: up; lost: up", "down: timeout (1 of 2 nodes: 1)" + oneNode},
 		{"", "1: timeout; 2: timeout; 3: own up; 4: up", "down: timeout (2 of 4 nodes: 1, 2)"},
-		{"", "1: timeout; 2: up; lost: own up", "down: timeout (1 of 2 nodes: 1)" + oneNode},
 		{"", "1: status 429; 2: up", `up: up (seen by one node); only node 1 gets "status 429"`},
 		{"", "1: status 429; 2: status 429; 3: up", "down: status 429 (2 of 3 nodes: 1, 2)"},
 		{"", "1: certificate has expired", "down: certificate has expired (seen by one node)"},
@@ -163,6 +162,28 @@ func TestQuorumForAddresses(t *testing.T) {
 	}
 }
 
+// A node that has lost all other colos has a dead line, so its timeout says nothing about an address elsewhere.
+func TestCutOffColoTakesNoAddressOut(t *testing.T) {
+	n := siteNetwork(t)
+	s := n.addressService(netip.MustParseAddr("192.0.2.10"), "tcp://:80")
+	services, _ := Services([]Service{s})
+
+	for others, isDown := range map[string]bool{"timeout": false, "up": true} {
+		sheet := &Sheet{Observer: "ns1", Colo: "a", Votes: []Vote{voteFor(s.ID, "timeout")}}
+		for _, target := range n.targets[1:] {
+			sheet.Votes = append(sheet.Votes, voteFor(target.ID, others))
+		}
+		for i := range sheet.Votes {
+			sheet.Votes[i].Since = testNow.Add(-time.Second)
+		}
+
+		f := Facts{Self: Member{"ns1", "a"}, Sheets: []Heard{{Sheet: sheet}}, Services: services, Now: testNow}
+		if v := Judge(n, f).OfService(s.ID); (v.State == Down) != isDown {
+			t.Errorf("with %s on the other colos, the address is %s: %s", others, v.State, v.Reason)
+		}
+	}
+}
+
 // Putting addresses into colos must not weaken their failover while the nodes are in none.
 func TestNodesOutsideColosVoteOneByOne(t *testing.T) {
 	n := siteNetwork(t)
@@ -170,7 +191,7 @@ func TestNodesOutsideColosVoteOneByOne(t *testing.T) {
 		"1: up, up; 2: up, up":                 "up: up (2 of 2 nodes)",
 		"1: timeout, up; 2: up, up":            "down: timeout (1 of 2 nodes: 1)" + oneNode,
 		"1: status 503, up; 2: up, up":         "down: status 503 (1 of 2 nodes: 1)",
-		"1: timeout, timeout; 2: up, up":       "up: up (seen by one node); 1 node left out, with losses elsewhere, too",
+		"1: timeout, timeout; 2: up, up":       "up: up (seen by one node); 1 node left out, whose line or path may be at fault",
 		"1: timeout, up; 2: up, up; 3: up, up": "up: timeout (1 of 3 nodes: 1), no majority",
 		"1@e: timeout, up; 2@a: up, up":        "down: 1 of 1 provider groups say down: timeout" + oneNode,
 		"1: timeout, up; 2@e: up, up":          "up: 1 of 2 provider groups say down: timeout, no majority",

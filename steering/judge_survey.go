@@ -159,7 +159,7 @@ func (s *survey) hasLossyVote() bool {
 	return slices.ContainsFunc(s.losses, func(l loss) bool { return l.State == VoteLossy })
 }
 
-// reaches reports whether the observer reaches another host without a loss. A wrong answer may hide one.
+// reaches reports whether the observer reaches a host other than its own without a loss. A wrong answer may hide one.
 func (s *survey) reaches() bool {
 	clean := s.probed - len(s.losses) - len(s.wrong)
 	if clean <= s.risen && s.hasLossyVote() {

@@ -125,8 +125,8 @@ func (c *trustCheck) assess(f family, isLone bool) trust {
 	return found
 }
 
-// hasWitnessesInOtherFamily lets a family without witnesses use those of the other if they all fail, unless they are
-// dead, or that family fails alone. Both use one line, and witnesses often have only IPv4.
+// hasWitnessesInOtherFamily uses the failing witnesses of the other address family if this one has none, because both
+// use one line. It does not if these witnesses are dead, or if only that family fails.
 //
 // Needed by: blind_nodes_accuse_nobody
 func hasWitnessesInOtherFamily(e *evidence) bool {
@@ -350,6 +350,12 @@ func (e *evidence) weigh(w Vote) (since time.Time, failsWithHosts bool) {
 //
 // Needed by: ipv6_only_seen_by_itself
 func hasLostNetworks(e *evidence) bool { return e.networks == several }
+
+// hasLostColos fits an observer that is cut off from the other colos. With few single addresses, nothing else shows
+// that its line is dead, and it would take these out.
+//
+// Needed by: TestCutOffColoTakesNoAddressOut
+func hasLostColos(e *evidence) bool { return e.colos.otherColos > 0 && e.colos.cutOff() }
 
 // isMissedByTwo fits an observer that has lost a host, while two other nodes lose packets to its own. In a burst of
 // loss, it may have missed only one host so far.

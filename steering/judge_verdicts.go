@@ -62,19 +62,17 @@ type Verdict struct {
 	// family is probed, Families is nil, and all answers use the verdict on the uplink.
 	Families *[2]Verdict
 
+	quorumMemory
 	damperMemory
 	answers   bool      // the failed probes got an answer, such as a refusal or a wrong page
 	failure   gradeSet  // the kind of failure while it is down or lossy, see failureOf
 	byOneNode bool      // only one node finds it silent, see OneNode
 	unreached bool      // this node has no usable vote on it, and gets no answer from it
-	newVoters time.Time // see lastNewVoters
 	former    TargetID  // the service that this one has replaced; 0: none
 	inherited bool      // Measured comes from a replaced check or a lone earlier run: one success ends it
 	undrained time.Time // recent end of a drain: no earlier ramp of another verdict sends clients here
 
-	confirmed     map[TargetID]time.Time // by target: when a full quorum last found it down
-	accusers      []string               // the observers whose votes have taken it down
-	groupSaysDown map[string]bool        // for each provider group that voted, whether it says down
+	groupSaysDown map[string]bool // for each provider group that voted, whether it says down
 }
 
 // DownBefore reports whether the votes have said down since before a time. v may be nil.

@@ -136,8 +136,8 @@ func (o *observer) targetElsewhere(vote Vote) (Target, bool) {
 	return t, known && o.in.network.ColoName(t.Uplink) != o.Sheet.Colo
 }
 
-// isCutOff fits an observer that reaches no other colo. When a cut ends, its old votes arrive before it has probed
-// again, and say that all others are down. A node that is alone uses the narrower test of blindness.
+// isCutOff fits an observer that reaches no other colo, and has lost at least three, or its witnesses. Its own line is
+// the likely cause, and its votes would take healthy colos out. While this node is alone, only blind observers fit.
 //
 // Needed by: observer_between_bursts
 func isCutOff(o *observer) bool {
@@ -186,8 +186,8 @@ func (o *observer) isTellingWitness(vote Vote) bool {
 }
 
 // losesEverywhere fits an observer that loses packets to all other colos, and many to one that another colo reaches
-// well. Without a clean witness, only this shows that its own line is lossy. That proof comes and goes with each burst,
-// so it holds while the observer goes on losing, and some path between other colos is free of loss.
+// well. Without a clean witness, only this shows that its own line is lossy. Bursts come and go, so it goes on fitting
+// until that loss ends, or all paths lose packets.
 //
 // Needed by: observer_between_bursts
 func losesEverywhere(o *observer) (isOutdone bool) {

@@ -37,6 +37,7 @@ func plainOutage(n *Network, isDead func(UplinkIndex) bool) (steps []Facts) {
 		f := Facts{Stale: time.Second, Ramp: time.Minute, Now: testNow.Add(time.Duration(second) * time.Second)}
 		isOut := func(u UplinkIndex) bool { return isDead(u) && !f.Now.Before(fell) && f.Now.Before(rose) }
 
+		var lost []Heard
 		for c, colo := range n.colos {
 			sheet := &Sheet{Observer: colo.Name, Colo: colo.Name}
 			isHeard := false
@@ -52,15 +53,28 @@ func plainOutage(n *Network, isDead func(UplinkIndex) bool) (steps []Facts) {
 			}
 			if isHeard {
 				f.Sheets = append(f.Sheets, Heard{Sheet: sheet, Losses: &Losses{}})
+			} else {
+				lost = append(lost, lastHeard(n, colo.Name, f.Now, fell))
 			}
 		}
 
 		if len(f.Sheets) > 1 { // one old node, and one new
 			f.Self = Member{f.Sheets[0].Sheet.Observer, f.Sheets[0].Sheet.Colo}
+			f.Sheets = append(f.Sheets, lost...)
 			steps = append(steps, f)
 		}
 	}
 	return steps
+}
+
+// lastHeard returns the last sheet of a node that dies in an outage. It finds everything up.
+func lastHeard(n *Network, colo string, now, died time.Time) Heard {
+	votes := util.Map(n.targets, func(t Target) Vote { return Vote{Target: t.ID, Since: testNow} })
+	h := Heard{Sheet: &Sheet{Observer: colo, Colo: colo, Votes: votes}, Losses: &Losses{}}
+	if !now.Before(died) {
+		h.Age = now.Sub(died) + 2*time.Second // its probes took that long to fail
+	}
+	return h
 }
 
 // drawOutage lets one uplink fail, or all uplinks of its colo or of its upstream.
@@ -94,6 +108,12 @@ func judgeAmongReleased(t *testing.T, version string) {
 		var v *Verdicts
 		for step, f := range plainOutage(n, drawOutage(n, seed)) {
 			f.Upgraded = seed%2 == 0 // release 0.5 has other rules while an older node is a member
+			switch old := &f.Sheets[1]; version {
+			case "0.1.0":
+				old.Losses = nil
+			case "0.2.0":
+				old.Losses.IgnoresBorders = true
+			}
 			steps = append(steps, releasedFacts{Facts: f})
 
 			f.Before = v

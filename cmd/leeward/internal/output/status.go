@@ -328,7 +328,7 @@ func (show StatusParts) printUplinks(out *Screen, s api.Status) {
 // printVotes adds the votes behind a verdict to the table of verdicts.
 func printVotes(t *Table, votes []api.Vote) {
 	for _, v := range votes {
-		age := v.Age
+		age := "heard " + v.Age + " ago"
 		if !v.Fresh {
 			age += ", stale"
 		}
