@@ -24,10 +24,11 @@ const (
 
 // countRules are the rules for one electorate, in the order in which they apply.
 type countRules struct {
-	asUp       tests[countedVote]          // a bad vote counts as up
-	asLossy    tests[countedVote]          // an up vote counts as lossy, if another finds loss
-	objections []rule[func(*count) string] // the first that gives a reason prevents a quorum
-	keeps      tests[*count]               // the target stays in its state without a quorum
+	histories  []rule[func(*count) targetHistory] // each may correct what is known of earlier verdicts
+	asUp       tests[countedVote]                 // a bad vote counts as up
+	asLossy    tests[countedVote]                 // an up vote counts as lossy, if another finds loss
+	objections []rule[func(*count) string]        // the first that gives a reason prevents a quorum
+	keeps      tests[*count]                      // the target stays in its state without a quorum
 }
 
 // count counts whether the votes on a target say that it is in the state threshold, or worse. Such votes are bad.
@@ -72,6 +73,10 @@ const noMajority = "no majority"
 //	some                                                     no quorum
 func (c *count) run() voteCount {
 	own := &c.rules.counts[c.electorate]
+	for _, r := range own.histories {
+		c.was = r.apply(c)
+	}
+
 	witnessed := c.findBad(own)
 	c.tally()
 	r := voteCount{anyBad: c.badVoters > 0, witnessed: witnessed, groups: c.groups, summary: c.describe()}
@@ -83,7 +88,7 @@ func (c *count) run() voteCount {
 	case objection == "":
 		r.reached = true
 	case own.keeps.any(c):
-		r.reached, r.byHistory = true, true
+		r.reached, r.byHistory = true, !c.was.isLearned
 	default:
 		r.summary += ", " + objection
 	}

@@ -34,6 +34,24 @@ func isConfirmedDown(c *count) bool {
 	return c.threshold == VoteDown && c.was.state == VoteDown && c.hasMajority()
 }
 
+// learnFromOthers lets a node that has just returned take the state of its own server from the nodes outside, if none
+// of them says up. It has missed the failure, and would skip the recovery delay.
+//
+// Needed by: TestWorldAwaitsRecoveryAfterReboot
+func learnFromOthers(c *count) targetHistory {
+	was := c.was
+	saysUpOutside := func(v Counted) bool { return v.isOutside() && c.saysUp(v) }
+	if !c.lines.hasJustJoined() || slices.ContainsFunc(c.used, saysUpOutside) {
+		return was
+	}
+
+	was.isLearned = true
+	if slices.ContainsFunc(c.used, func(v Counted) bool { return v.fromItself && v.Observer == c.Self.Name }) {
+		was.up, was.state = false, c.threshold
+	}
+	return was
+}
+
 // isPastFailure counts a vote as up if its probes pass again, while the address is up. That failure has changed no
 // verdict, and must not add to a later one.
 //

@@ -221,6 +221,8 @@ type targetHistory struct {
 	answers  bool      // the failed probes got an answer
 	ramping  bool      // it has just recovered
 	awaits   bool      // further votes are expected, see lastNewVoters
+
+	isLearned bool // other nodes know the state, and this node has not seen it
 }
 
 // historyOf returns the history of a target. v is the previous verdict, and may be nil.

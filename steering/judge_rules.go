@@ -81,6 +81,7 @@ var allRules = rules{
 	},
 	familyImpairments: tests[*observerFamily]{
 		{"blind-family", isBlindInFamily},
+		{"lost-both-colos", hasLostBothColos},
 	},
 	borders: []rule[func(*Network, []path) []string]{
 		{badBorder, badBorders},
@@ -136,6 +137,9 @@ var allRules = rules{
 			},
 		},
 		nodes: {
+			histories: []rule[func(*count) targetHistory]{
+				{"returning-node-learns", learnFromOthers},
+			},
 			asUp: tests[countedVote]{
 				{"past-failure", isPastFailure},
 			},

@@ -273,6 +273,32 @@ func hasLostFamily(n *Network, colo string, votes []Vote) bool {
 	return s.otherColos > 0 && s.blind() && slices.ContainsFunc(votes, missesWitness)
 }
 
+// hasLostBothColos fits an observer in a network of three colos that has lost the other two in one family, while one of
+// them reaches the other. Two colos are too few to call it blind, but they are not both down.
+//
+// Needed by: colo_loses_ipv6_during_a_restart
+func hasLostBothColos(o *observerFamily) bool {
+	n := o.in.network
+	if len(n.colos) != 3 {
+		return false
+	}
+	s := visibilityOf(n, o.Sheet.Colo, o.votes)
+	if s.otherColos != 2 || s.reachesTarget || s.reachesWitness {
+		return false
+	}
+
+	reachesThird := func(other Heard) bool {
+		isUpInThird := func(v Vote) bool {
+			t, isElsewhere := o.targetElsewhere(v)
+			_, isCompared := findVote(o.votes, v.Target)
+			isCompared = isCompared || len(o.votes) == len(o.Sheet.Votes)
+			return isElsewhere && isCompared && v.isSteadyUp() && n.ColoName(t.Uplink) != other.Sheet.Colo
+		}
+		return o.in.isFresh(&other) && other.Sheet.Colo != o.Sheet.Colo && slices.ContainsFunc(other.Sheet.Votes, isUpInThird)
+	}
+	return slices.ContainsFunc(o.in.Sheets, reachesThird)
+}
+
 // reachesWitness reports whether s has a clean vote on a witness. Such a vote shows that the observer's line loses no
 // packets. With more than two colos, a witness behind the observer's own upstream does not count, because the loss may
 // be at the border of that upstream.

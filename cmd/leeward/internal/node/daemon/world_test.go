@@ -292,6 +292,18 @@ func TestWorldRampsOnAllNodes(t *testing.T) {
 	}
 }
 
+// The node on a rebooted server has missed the failure. It must not take all clients back before the other node does.
+func TestWorldAwaitsRecoveryAfterReboot(t *testing.T) {
+	s := mustParse(t, "servers=ab nodes=ab policy=failover with=joined,init\n10s 40s host a")
+	during(t, s, 65*time.Second, func(w *world) {
+		for host := range w.nodes {
+			if back := len(w.referee.census(host, "a")); back == 0 || back > censusSize/2 {
+				t.Errorf("node %s has sent %d of %d clients back", host, back, censusSize)
+			}
+		}
+	})
+}
+
 // If servers recover one after the other, the ramp of the third does not end that of the second.
 func TestWorldKeepsOverlappingRamps(t *testing.T) {
 	s := mustParse(t, "servers=abc nodes=h policy=failover\n2s 45s refuse a\n5s 30s refuse b\n8s 12s refuse c")
