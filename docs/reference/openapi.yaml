@@ -4282,6 +4282,9 @@ components:
         observer:
           description: name of the node
           type: string
+        set_aside:
+          description: the rule by which a fresh vote does not count
+          type: string
         state:
           description: up, lossy or down
           type: string

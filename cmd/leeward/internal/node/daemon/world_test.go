@@ -295,13 +295,15 @@ func TestWorldRampsOnAllNodes(t *testing.T) {
 // The node on a rebooted server has missed the failure. It must not take all clients back before the other node does.
 func TestWorldAwaitsRecoveryAfterReboot(t *testing.T) {
 	s := mustParse(t, "servers=ab nodes=ab policy=failover with=joined,init\n10s 40s host a")
-	during(t, s, 65*time.Second, func(w *world) {
-		for host := range w.nodes {
-			if back := len(w.referee.census(host, "a")); back == 0 || back > censusSize/2 {
-				t.Errorf("node %s has sent %d of %d clients back", host, back, censusSize)
-			}
+
+	_, timeline := runWorld(t, s, 1)
+	_, after, _ := strings.Cut(strings.Join(timeline, "\n"), "ends: host")
+	primary, standby := addrsOf("a")[0], addrsOf("b")[0]
+	for _, host := range []string{"a", "b"} {
+		if !strings.Contains(after, fmt.Sprintf("%s gives [%s %s]", host, primary, standby)) {
+			t.Errorf("clients return to the primary without a ramp at node %s:%s", host, after)
 		}
-	})
+	}
 }
 
 // If servers recover one after the other, the ramp of the third does not end that of the second.
