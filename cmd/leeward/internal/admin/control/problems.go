@@ -349,7 +349,7 @@ func disagreements(f *api.Findings, members []cluster.Member) {
 	}
 	if len(older) > 0 {
 		f.Note("an older release runs on %s: until all are upgraded, clients may stay on uplinks that lose only "+
-			"some connections, or fail only for IPv4 or only for IPv6", firstOf(older))
+			"some connections, and that release takes IPv4 and IPv6 out when one fails", firstOf(older))
 	}
 	if len(ignoringBorders) > 0 {
 		f.Note("an older release runs on %s: it does not notice loss at the border of an upstream",
