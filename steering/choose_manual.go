@@ -169,7 +169,8 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 		case v.lines.hasJustJoined() && v.lines.self != "" && v.Alone == "":
 		case len(v.lines.unread) > 0 && v.lines.trust[v.lines.self][r.family].doubtful:
 		case verdict.failure != gradeRecovering && (shaky || verdict.failedWithin(wait, v.now)):
-		case v.lines.self != "" && verdict.State > Up && !verdict.answers && v.now.Sub(verdict.Since) < min(wait, 2*tieDelay):
+		case v.lines.self != "" && verdict.State > Up && !verdict.answers &&
+			v.now.Sub(verdict.Since) < min(wait, 2*tieDelay):
 		default:
 			reason := verdict.Reason
 			if verdict.State <= Up && !verdict.unreached {

@@ -153,7 +153,8 @@ func (h *hearing) allOthersReach(c Counted) bool {
 	}
 
 	fresh := util.Count(h.votes, func(o Counted) bool { return o.Fresh })
-	reach := util.Count(h.votes, func(o Counted) bool { return o.Fresh && o.reachedAfter(c.Vote.Since.Add(wait), h.Now) })
+	after := c.Vote.Since.Add(wait)
+	reach := util.Count(h.votes, func(o Counted) bool { return o.Fresh && o.reachedAfter(after, h.Now) })
 	return c.Fresh && reach > 1 && reach == fresh-1
 }
 

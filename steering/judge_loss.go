@@ -22,8 +22,8 @@ const (
 	// minRecurrences is how often tries must fail again after a success. A target without successes is down, not lossy.
 	minRecurrences = 3
 
-	// oneSidedFor is how long a loss must last if all observers have an upstream in common, or if only half of the nodes
-	// find it. This gives them time to notice whether they lose packets elsewhere, too.
+	// oneSidedFor is how long a loss must last if all observers have an upstream in common, or if only half of the
+	// nodes find it. This gives them time to notice whether they lose packets elsewhere, too.
 	oneSidedFor = 5 * time.Second
 
 	// cleanFor is how long the loss must be low before clients return. Each earlier loss within relapseWindow doubles

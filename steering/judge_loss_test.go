@@ -35,7 +35,8 @@ type lossNode struct {
 }
 
 func newLossWorld(n *Network, seed uint64, fails func(ColoIndex, UplinkIndex) float64) *lossWorld {
-	w := &lossWorld{n: n, rules: &allRules, rng: newRand(seed), now: testNow, failedShare: fails, v: make([]*Verdicts, len(n.colos))}
+	w := &lossWorld{n: n, rules: &allRules, rng: newRand(seed), now: testNow, failedShare: fails}
+	w.v = make([]*Verdicts, len(n.colos))
 	for range n.colos {
 		w.nodes = append(w.nodes, &lossNode{tries: make([][60]Tries, len(n.targets)), runs: make([][60]uint8, len(n.targets)), lastFailed: make([]bool, len(n.targets)), fastUntil: make([]int, len(n.targets))})
 	}
@@ -79,7 +80,10 @@ func (w *lossWorld) simulateSecond() {
 			w.v[c] = w.v[0]
 			continue
 		}
-		w.v[c] = judgeBy(w.rules, w.n, Facts{Sheets: heard, Before: w.v[c], Self: Member{w.n.colos[c].Name, w.n.colos[c].Name}, Stale: 2500 * time.Millisecond, Ramp: time.Minute, Now: w.now})
+		w.v[c] = judgeBy(w.rules, w.n, Facts{
+			Sheets: heard, Before: w.v[c], Self: Member{w.n.colos[c].Name, w.n.colos[c].Name},
+			Stale: 2500 * time.Millisecond, Ramp: time.Minute, Now: w.now,
+		})
 	}
 }
 

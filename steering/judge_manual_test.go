@@ -46,7 +46,8 @@ func TestOutageInManual(t *testing.T) {
 	}
 
 	page, err := os.ReadFile("../docs/internals/health.md")
-	if want := "\n\n    " + strings.Join(lines, "\n    ") + "\n\n"; err != nil || !strings.Contains(string(page), want) {
+	want := "\n\n    " + strings.Join(lines, "\n    ") + "\n\n"
+	if err != nil || !strings.Contains(string(page), want) {
 		t.Errorf("the page lacks this result (%v):%s", err, want)
 	}
 }

@@ -80,7 +80,10 @@ func countVotes(in *input, l *lines, b *ballot) quorums {
 		v4 := util.Filter(targets, func(t targetVotes) bool { return t.target.family() == ipv4 })
 		v6 := util.Filter(targets, func(t targetVotes) bool { return t.target.family() == ipv6 })
 		if len(v4) > 0 && len(v6) > 0 {
-			q.families[u] = []quorum{c.quorumOf(u, v4, before.forFamily(ipv4)), c.quorumOf(u, v6, before.forFamily(ipv6))}
+			q.families[u] = []quorum{
+				c.quorumOf(u, v4, before.forFamily(ipv4)),
+				c.quorumOf(u, v6, before.forFamily(ipv6)),
+			}
 		}
 	}
 

@@ -68,7 +68,7 @@ func (d *damping) ramp(measured State) Ramp {
 //	the verdict is      a ramp is under way    the ramp is
 //	down, or unknown    any                    none
 //	up or at risk       yes                    the same ramp, until it ends
-//	up or at risk       no, and it was lossy   from now, for Facts.Ramp; judgeLoss ends it if the uplink is still lossy
+//	up or at risk       no, and it was lossy   from now, for Facts.Ramp; judgeLoss ends it if the loss goes on
 //	up                  no                     the ramp of the target whose ramp ends last
 //	at risk             no                     none
 func (d *damping) rampAfterFailure(measured State) (last Ramp) {
@@ -150,7 +150,8 @@ func targetRamp(counted []Counted, first time.Duration, now time.Time) Ramp {
 
 	start := median(rose, func(a, b Vote) int { return a.Since.Compare(b.Since) }).Since
 	falls := median(rose, func(a, b Vote) int { return int(a.Falls) - int(b.Falls) }).Falls
-	length := first * min(maxRampFactor, time.Duration(1)<<min(max(falls, 1)-1, maxRampFactor))
+	doublings := min(max(falls, 1)-1, maxRampFactor)
+	length := min(first<<doublings, maxRampFactor*first)
 
 	if start.Sub(now) > length {
 		return Ramp{}

@@ -186,12 +186,13 @@ func TestCutOffColoTakesNoAddressOut(t *testing.T) {
 
 // Putting addresses into colos must not weaken their failover while the nodes are in none.
 func TestNodesOutsideColosVoteOneByOne(t *testing.T) {
+	const leftOut = "; 1 node left out, whose line or path may be at fault"
 	n := siteNetwork(t)
 	for sheets, want := range map[string]string{
 		"1: up, up; 2: up, up":                 "up: up (2 of 2 nodes)",
 		"1: timeout, up; 2: up, up":            "down: timeout (1 of 2 nodes: 1)" + oneNode,
 		"1: status 503, up; 2: up, up":         "down: status 503 (1 of 2 nodes: 1)",
-		"1: timeout, timeout; 2: up, up":       "up: up (seen by one node); 1 node left out, whose line or path may be at fault",
+		"1: timeout, timeout; 2: up, up":       "up: up (seen by one node)" + leftOut,
 		"1: timeout, up; 2: up, up; 3: up, up": "up: timeout (1 of 3 nodes: 1), no majority",
 		"1@e: timeout, up; 2@a: up, up":        "down: 1 of 1 provider groups say down: timeout" + oneNode,
 		"1: timeout, up; 2@e: up, up":          "up: 1 of 2 provider groups say down: timeout, no majority",

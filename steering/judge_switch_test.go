@@ -18,10 +18,13 @@ const withoutRules = "LEEWARD_TEST_WITHOUT_RULES"
 // everyRule is allRules before any is switched off.
 var everyRule = allRules
 
-func init() {
-	if names := os.Getenv(withoutRules); names != "" {
+var _ = switchOff(os.Getenv(withoutRules))
+
+func switchOff(names string) *rules {
+	if names != "" {
 		allRules = *rulesWithout(strings.Split(names, ",")...)
 	}
+	return &allRules
 }
 
 // rulesWithout returns all rules, except for some. It panics if a name is unknown.

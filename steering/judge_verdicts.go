@@ -164,7 +164,7 @@ type Verdicts struct {
 	// What the stages of Judge remember, and where they need more probes.
 	lines            lines
 	defects          defects
-	needsObservers   bool              // an observer has been doubtful or had a defect, and not all votes have been up since
+	needsObservers   bool              // not all votes have been up since an observer had a doubt or a defect
 	doubtfulServices map[TargetID]bool // see doubtfulAmong
 
 	// The tables for answers.

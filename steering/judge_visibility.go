@@ -294,7 +294,8 @@ func hasLostBothColos(o *observerFamily) bool {
 			isCompared = isCompared || len(o.votes) == len(o.Sheet.Votes)
 			return isElsewhere && isCompared && v.isSteadyUp() && n.ColoName(t.Uplink) != other.Sheet.Colo
 		}
-		return o.in.isFresh(&other) && other.Sheet.Colo != o.Sheet.Colo && slices.ContainsFunc(other.Sheet.Votes, isUpInThird)
+		isOtherColo := o.in.isFresh(&other) && other.Sheet.Colo != o.Sheet.Colo
+		return isOtherColo && slices.ContainsFunc(other.Sheet.Votes, isUpInThird)
 	}
 	return slices.ContainsFunc(o.in.Sheets, reachesThird)
 }

@@ -124,7 +124,8 @@ func (s *reference) isCleanVote(v Vote) bool {
 }
 
 // hasLossyLine reports whether the observer loses tries to every target in other colos, and to every witness that some
-// node reaches well, or that it loses at times behind its own upstream. At least one of these witnesses must have answered it in the last minute.
+// node reaches well, or that it loses at times behind its own upstream. At least one of these witnesses must
+// have answered it in the last minute.
 func (s *reference) hasLossyLine(sheet *Sheet) bool {
 	h := s.f.Sheets[slices.IndexFunc(s.f.Sheets, func(h Heard) bool { return h.Sheet == sheet })]
 

@@ -404,7 +404,8 @@ func steeringKeys() []key {
 		{name: "hold", kind: duration(0, maxDuration), fallback: "10m",
 			description: "time to remember a failure. Each one doubles the successes required to be up again. `0s`: off"},
 		{name: "witnesses", list: true, fallback: list{},
-			description: "addresses outside your network to probe, one for each upstream, so that a node notices when it is [cut off](verdicts.md#nodes-that-are-cut-off)",
+			description: "addresses outside your network to probe, one for each upstream, so that a node notices " +
+				"when it is [cut off](verdicts.md#nodes-that-are-cut-off)",
 			keys: []key{
 				{name: "upstream", kind: identifier(), defaultWords: "none",
 					description: "the upstream in `colos` through which it is reached, if you have colos"},

@@ -72,7 +72,8 @@ func TestReleaseWithoutBordersIsNoted(t *testing.T) {
 	f := &api.Findings{}
 	disagreements(f, []cluster.Member{{Name: "ns1", State: cluster.Alive, TellsLosses: true, IgnoresBorders: true}})
 	got := f.ByLevel()
-	if len(got) != 1 || !strings.Contains(got[0].Text, "on ns1: it does not notice loss at the border") || api.Wrong(got) {
+	const want = "on ns1: it does not notice loss at the border"
+	if len(got) != 1 || !strings.Contains(got[0].Text, want) || api.Wrong(got) {
 		t.Errorf("%+v", got)
 	}
 }
