@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -214,7 +215,10 @@ func TestExplainHome(t *testing.T) {
 	}
 	w.network, w.view.Network = network, network
 	sheet.Votes = append(sheet.Votes, steering.Vote{Target: witness.ID, State: steering.VoteDown})
-	w.publish(steering.Facts{Sheets: []steering.Heard{{Sheet: &sheet}}, Self: steering.Member{Name: "ns1-ams", Colo: "ams"}, Stale: 1})
+	f = steering.Facts{Sheets: []steering.Heard{{Sheet: &sheet}}, Stale: 1, Now: time.Now()}
+	f.Self = steering.Member{Name: "ns1-ams", Colo: "ams"}
+	f.Before, f.Now = steering.Judge(network, f), f.Now.Add(2*time.Second) // a shorter cut may be a burst of loss
+	w.publish(f)
 	e, err := w.server.Explain("\x03www\x07example\x03com\x00", dns.TypeA, Asker{Subnet: netip.MustParsePrefix("133.11.0.0/16")})
 	if err != nil {
 		t.Fatal(err)
