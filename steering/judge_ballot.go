@@ -275,7 +275,8 @@ func (h *hearing) usableVotes() targetVotes {
 	anyTrusted := slices.ContainsFunc(h.votes, func(c Counted) bool { return c.Fresh && !c.doubted })
 	colo := h.network.ColoName(h.target.Uplink)
 
-	var inside, outside targetVotes
+	var inside targetVotes
+	outside := targetVotes{used: make([]Counted, 0, len(h.votes))}
 	for i := range h.votes {
 		c := &h.votes[i]
 		isFromOtherColo := colo == "" || c.Colo != colo

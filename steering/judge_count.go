@@ -39,8 +39,8 @@ type count struct {
 	threshold  VoteState
 	was        targetHistory
 
-	bad    []Counted
-	groups []group // only for providerGroups
+	bad    []Counted // unless providerGroups vote
+	groups []group   // only for providerGroups
 
 	badVoters, voters int // how many of the electorate say bad, and how many vote
 }
@@ -77,8 +77,7 @@ func (c *count) run() voteCount {
 		c.was = r.apply(c)
 	}
 
-	witnessed := c.findBad(own)
-	c.tally()
+	witnessed := c.tally(own)
 	r := voteCount{anyBad: c.badVoters > 0, witnessed: witnessed, groups: c.groups, summary: c.describe()}
 	if !r.anyBad {
 		return r
@@ -113,12 +112,17 @@ func (c *count) findBad(own *countRules) (witnessed bool) {
 
 func (c *count) findsLoss() bool { return len(c.bad) > 0 && c.bad[0].Vote.isLosing() }
 
-func (c *count) tally() {
-	c.badVoters, c.voters = len(c.bad), len(c.used)
+// tally counts the voters. It reports whether a vote that is up has confirmed a loss.
+func (c *count) tally(own *countRules) (witnessed bool) {
 	if c.electorate == providerGroups {
 		c.groups = groupVotes(c.network, c.used, c.threshold)
 		c.badVoters, c.voters = tally(c.groups, "")
+		return false
 	}
+
+	witnessed = c.findBad(own)
+	c.badVoters, c.voters = len(c.bad), len(c.used)
+	return witnessed
 }
 
 func (c *count) isTie() bool { return 2*c.badVoters == c.voters }

@@ -82,10 +82,7 @@ type damping struct {
 }
 
 func (c counter) damp(q *quorum) Verdict {
-	d := damping{counter: c, quorum: q}
-	for i := range q.targets {
-		d.votes = append(d.votes, q.targets[i].all...)
-	}
+	d := damping{counter: c, quorum: q, votes: q.allVotes()}
 	last := q.before
 	if last == nil {
 		last = &noVerdict

@@ -29,6 +29,17 @@ type quorum struct {
 	newVoters time.Time       // see lastNewVoters
 }
 
+// allVotes returns the votes on all targets. Most uplinks and all services have one target, whose list needs no copy.
+func (q *quorum) allVotes() (votes []Counted) {
+	if len(q.targets) == 1 {
+		return q.targets[0].all
+	}
+	for i := range q.targets {
+		votes = append(votes, q.targets[i].all...)
+	}
+	return votes
+}
+
 // targetVerdict is the result of the votes on one target.
 type targetVerdict struct {
 	target    Target
