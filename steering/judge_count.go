@@ -24,7 +24,7 @@ const (
 
 // countRules are the rules for one electorate, in the order in which they apply.
 type countRules struct {
-	histories  []rule[func(*count) targetHistory] // each may correct what is known of earlier verdicts
+	histories  []rule[func(*count) targetHistory] // each may correct the history of the target
 	asUp       tests[countedVote]                 // a bad vote counts as up
 	asLossy    tests[countedVote]                 // an up vote counts as lossy, if another finds loss
 	objections []rule[func(*count) string]        // the first that gives a reason prevents a quorum

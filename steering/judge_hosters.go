@@ -156,7 +156,7 @@ type addressCounts struct {
 	byASN map[uint32]int
 	all   int
 
-	roster    *Roster // what was counted
+	roster    *Roster // the counted services
 	sitesFrom Digest
 }
 

@@ -141,7 +141,7 @@ func hasWitnessesInOtherFamily(e *evidence) bool {
 	return !areDead && !failsAlone
 }
 
-// ownLine is what is known about the line of an observer, when the question is whether its own addresses suffer, too.
+// ownLine has the evidence on whether the fault of an observer's line hits its own addresses, too.
 type ownLine struct {
 	*evidence
 	unborrowed *survey // without the witnesses of the other family
