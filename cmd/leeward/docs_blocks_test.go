@@ -78,6 +78,7 @@ func TestBlocksOf(t *testing.T) {
 // TestDocumentedBlocks fails for a code block of the manual that no test runs or checks.
 //
 //	the block                              is
+//	follows <!-- from examples/FILE -->    compared with that file, which TestExamples checks
 //	begins with a key of leeward.yaml      loaded, together with the complete example
 //	has records with the class IN          checked as a part of a zone
 //	is fenced, on a page about init        run by packaging/debian/test-start, which fails if it leaves one out
@@ -95,6 +96,8 @@ func TestDocumentedBlocks(t *testing.T) {
 		for _, b := range blocksOf(name, text) {
 			var err error
 			switch {
+			case exampleOf(b, pages) != "":
+				err = checkExcerpt(t, b, exampleOf(b, pages))
 			case isConfiguration(b, pages):
 				err = checkConfiguration(t, b, pages)
 			case isZoneText(b):

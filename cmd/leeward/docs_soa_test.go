@@ -15,13 +15,13 @@ import (
 	"leeward/zones/delegation"
 )
 
-// TestDocumentedSOAs checks the timers of each SOA record that users may copy: those of the manual, the packages and
-// the demo.
+// TestDocumentedSOAs checks the timers of each SOA record that users may copy: those of the manual, the examples, the
+// packages and the demo.
 func TestDocumentedSOAs(t *testing.T) {
 	comment := regexp.MustCompile(`;.*`)
 	record := regexp.MustCompile(`\bSOA\s+\S+\s+\S+[\s(]+\d+((?:[\s(]+\d\w*){4})`)
 
-	for _, root := range []string{docsDir, "../../packaging", "internal/tools/demo"} {
+	for _, root := range []string{docsDir, examplesDir, "../../packaging", "internal/tools/demo"} {
 		found := 0
 		err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || strings.HasSuffix(path, "_test.go") {

@@ -22,11 +22,7 @@ const docsDir = "../../docs"
 
 func page(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(docsDir, name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return readFile(t, filepath.Join(docsDir, name))
 }
 
 // TestDocumentedExample loads the complete example configurations of the current documentation and of each release.

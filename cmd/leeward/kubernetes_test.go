@@ -9,7 +9,7 @@ import (
 // TestKubernetesManifest checks that the manifest names this release, and opens the port of its metrics.
 // kubernetes.txtar runs its processes.
 func TestKubernetesManifest(t *testing.T) {
-	manifest, err := os.ReadFile("../../docs/guides/kubernetes.yaml")
+	manifest, err := os.ReadFile(examplesDir + "/kubernetes/kubernetes.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"math"
 	"net/netip"
 	neturl "net/url"
 	"slices"
@@ -66,6 +67,7 @@ func beaconKeys() []key {
 func share() kind {
 	return kind{
 		noun:  "share",
+		shape: schema{Type: []string{"string", "number"}, Minimum: 0, Maximum: 1},
 		bound: "0% to 100%",
 		parse: func(value any) (any, error) {
 			digits, percent := strings.CutSuffix(fmt.Sprint(value), "%")
@@ -84,7 +86,8 @@ func share() kind {
 // clientNetwork accepts an AS number, with or without AS before it, an IPv4 /16 or an IPv6 /32.
 func clientNetwork() kind {
 	return kind{
-		noun: "network",
+		noun:  "network",
+		shape: schema{Type: []string{"string", "integer"}, Minimum: 1, Maximum: int64(math.MaxUint32)},
 		parse: func(value any) (any, error) {
 			text := fmt.Sprint(value)
 			asn, err := strconv.ParseUint(strings.TrimPrefix(strings.ToUpper(text), "AS"), 10, 32)

@@ -77,16 +77,21 @@ func Keys() []Key {
 		if k.keys != nil && k.fallback == nil && k.defaultWords == "" && k.description == "" {
 			return
 		}
-		described := Key{Path: path, Type: k.typeWords(), Default: k.defaultWords, Required: k.required, Means: k.description}
-		if described.Default == "" && k.fallback != nil {
-			described.Default = showDefault(k.fallback)
-		}
+		described := Key{Path: path, Type: k.typeWords(), Default: k.defaultText(), Required: k.required, Means: k.description}
 		if k.keys == nil && !strings.Contains(path, "[]") {
 			described.Variable = variable(path)
 		}
 		all = append(all, described)
 	})
 	return all
+}
+
+// defaultText returns the default of a key for the documentation, or "" if it has none.
+func (k key) defaultText() string {
+	if k.defaultWords == "" && k.fallback != nil {
+		return showDefault(k.fallback)
+	}
+	return k.defaultWords
 }
 
 // typeWords returns the type of a key for the documentation.
@@ -526,9 +531,7 @@ func checkKeys() []key {
 func namedCheckKeys() []key {
 	keys := []key{{name: "check", kind: identifier(), required: true, description: "unique name, without `/ : + , \"`"}}
 	for _, k := range sameAs("check", checkKeys()) {
-		if k.defaultWords == "" && k.fallback != nil {
-			k.defaultWords = showDefault(k.fallback)
-		}
+		k.defaultWords = k.defaultText()
 		switch k.name {
 		case "interval", "timeout", "fall", "rise", "slow":
 			k.defaultWords = "check." + k.name

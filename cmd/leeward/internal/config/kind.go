@@ -28,6 +28,7 @@ type kind struct {
 	bound string                        // limits, for the documentation; "": none
 	parse func(value any) (any, error)  // turns a value of the file into a typed one
 	read  func(text string) (any, bool) // turns the text of a variable into a value of the file; nil: it stays text
+	shape schema                        // the JSON types and limits of the values
 
 	isPath bool // the walker resolves the value
 }
@@ -49,7 +50,8 @@ const anyText = "text"
 // textual returns a kind whose values are written as text in a file.
 func textual[T any](noun, what string, parse func(text string) (T, error)) kind {
 	return kind{
-		noun: noun,
+		noun:  noun,
+		shape: schema{Type: "string"},
 		parse: func(value any) (any, error) {
 			text, ok := value.(string)
 			if !ok {
@@ -122,12 +124,14 @@ func argument() kind {
 func oneOf(choices ...string) kind {
 	all := util.Series(choices, "or")
 	quoted := util.Series(util.Map(choices, func(choice string) string { return "`" + choice + "`" }), "or")
-	return textual(quoted, all, func(text string) (string, error) {
+	k := textual(quoted, all, func(text string) (string, error) {
 		if !slices.Contains(choices, text) {
 			return "", fmt.Errorf("must be %s, not %q", all, text)
 		}
 		return text, nil
 	})
+	k.shape.Enum = choices
+	return k
 }
 
 // qtype accepts a record type by its name in zone files, or as TYPE123.
@@ -147,7 +151,8 @@ func logLevel() kind {
 	}
 	choice := oneOf("debug", "info", "warn", "error")
 	return kind{
-		noun: choice.noun,
+		noun:  choice.noun,
+		shape: choice.shape,
 		parse: func(value any) (any, error) {
 			level, err := choice.parse(value)
 			if err != nil {
@@ -160,7 +165,8 @@ func logLevel() kind {
 
 func boolean() kind {
 	return kind{
-		noun: "boolean",
+		noun:  "boolean",
+		shape: schema{Type: "boolean"},
 		parse: func(value any) (any, error) {
 			if _, ok := value.(bool); !ok {
 				return nil, wrongType("true or false", value)
@@ -175,6 +181,7 @@ func boolean() kind {
 func integer(low, high int64) kind {
 	return kind{
 		noun:  "integer",
+		shape: numberSchema("integer", low, high),
 		bound: fmt.Sprintf("%d to %d", low, high),
 		parse: func(value any) (any, error) {
 			i, ok := value.(int64)
@@ -200,6 +207,7 @@ func integer(low, high int64) kind {
 func number(low, high int) kind {
 	return kind{
 		noun:  "number",
+		shape: numberSchema("number", int64(low), int64(high)),
 		bound: fmt.Sprintf("%d to %d", low, high),
 		parse: func(value any) (any, error) {
 			f, ok := value.(float64)
@@ -241,6 +249,7 @@ func duration(low, high time.Duration) kind {
 	})
 	return kind{
 		noun:  k.noun,
+		shape: k.shape,
 		bound: limitsText(low, high),
 		parse: func(value any) (any, error) {
 			switch value.(type) {
@@ -270,7 +279,8 @@ func limitsText(low, high time.Duration) string {
 func wholeSeconds() kind {
 	k := duration(time.Second, math.MaxInt32*time.Second)
 	return kind{
-		noun: "seconds",
+		noun:  "seconds",
+		shape: k.shape,
 		parse: func(value any) (any, error) {
 			d, err := k.parse(value)
 			if err != nil {
@@ -321,7 +331,8 @@ func addrPortLike(examples string) kind {
 // orOff accepts the values that the kind k accepts, and "" for no address.
 func orOff(k kind) kind {
 	return kind{
-		noun: k.noun,
+		noun:  k.noun,
+		shape: k.shape,
 		parse: func(value any) (any, error) {
 			if value == "" {
 				return netip.AddrPort{}, nil

@@ -1,4 +1,4 @@
-# Three Leeward nodes that accept dynamic updates of apps.example.com. See automation.md.
+# Three Leeward nodes that accept dynamic updates of apps.example.com. See README.md.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: leeward}
