@@ -18,6 +18,7 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/rights"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/serving/dynamic"
 	"leeward/cmd/leeward/internal/state"
@@ -258,7 +259,7 @@ func (r *restoration) run(cmd *cobra.Command, args []string) error {
 
 	release, err := directory.Own()
 	if errors.Is(err, state.ErrInUse) {
-		return fmt.Errorf("%w: stop the server first (systemctl stop leeward)", err)
+		return fmt.Errorf("%w: stop the server first (%s)", err, supervisor.Here().Stop)
 	} else if err != nil {
 		return err
 	}
@@ -381,7 +382,7 @@ func printRestored(out io.Writer, s backupSummary, r backup.Restored, cfg *confi
 	if cfg.Cluster != nil {
 		fmt.Fprintln(out, "- restore the same file on all other nodes, before you start any")
 	}
-	fmt.Fprintln(out, "- start the server: systemctl start leeward")
+	fmt.Fprintln(out, "- start the server:", supervisor.Here().Start)
 	if len(cfg.Zones.Signing) > 0 {
 		fmt.Fprintln(out, "- if a key may have changed after the backup, compare it with the parent zone: leeward dnssec status ZONE")
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/setup"
 )
@@ -146,7 +147,11 @@ A host that is set up keeps its settings, so running it again changes nothing. T
 // setUp installs files, starts the service, and prints the next steps that install returns.
 func setUp(cmd *cobra.Command, h change.Host, copied bool, install func(setup.Installer) (string, error)) error {
 	if os.Geteuid() != 0 {
-		return usageError{errors.New("only root can set up the server: repeat the command with sudo")}
+		how := "sudo"
+		if supervisor.IsContainer() {
+			how = "the engine's option --user root"
+		}
+		return usageError{fmt.Errorf("only root can set up the server: repeat the command with %s", how)}
 	}
 
 	installer := setup.Installer{Host: h}

@@ -11,6 +11,7 @@ import (
 	"leeward/cmd/leeward/internal/effect/weak"
 	"leeward/cmd/leeward/internal/incidents/delegations"
 	"leeward/cmd/leeward/internal/incidents/risks"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 )
@@ -50,7 +51,7 @@ func (c *Control) memberProblems(f *api.Findings) {
 			reportAbsent(f, m.Name, "dead, last heard "+shown.HeartbeatAge+" ago")
 		case m.State == cluster.Dead, m.State == cluster.Suspect:
 			f.Warn("node %s is %s, last heard %s ago", m.Name, m.State, shown.HeartbeatAge).
-				Do("see whether %s runs: systemctl status leeward", m.Name)
+				Do("see whether %s runs: %s", m.Name, supervisor.Here().Status)
 			f.Untested(risks.KindNode + "/" + m.Name)
 		case m.State != cluster.Alive:
 		case shown.ZonesBehind > 0:
@@ -75,10 +76,10 @@ func (c *Control) memberProblems(f *api.Findings) {
 
 func reportAbsent(f *api.Findings, node, how string) {
 	f.Warn("node %s is %s, so resolvers may have one name server less", node, how).Risk(risks.KindNode+"/"+node).
-		Do("see whether %s runs: systemctl status leeward. If not, start it. "+
+		Do("see whether %s runs: %s. If not, start it. "+
 			"If it is gone for good, set up a new server, and run on another node: "+
 			"leeward node replace %[1]s NEW-ADDRESS. "+
-			"To do without it and its failover: leeward node remove %[1]s", node)
+			"To do without it and its failover: leeward node remove %[1]s", node, supervisor.Here().Status)
 }
 
 // nameServers remembers the addresses of the members that are name servers, because the cluster forgets a stopped node

@@ -15,6 +15,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/incidents/delegations"
 	"leeward/cmd/leeward/internal/incidents/risks"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 	"leeward/zones"
@@ -33,7 +34,8 @@ func (c *Control) setupProblems(f *api.Findings, level string) {
 	cl := c.Config.Cluster
 	if c.Waiting() {
 		f.Warn("waiting for %s to join", cl.Nodes[1].Name).
-			Do("open port %d (UDP and TCP) between the nodes, and run on %s: leeward join", cl.Listen.Port(), cl.Nodes[1].Name)
+			Do("open port %d (UDP and TCP) between the nodes, and run on %s: %s", cl.Listen.Port(), cl.Nodes[1].Name,
+				supervisor.Here().Join)
 	}
 	step, _ := c.step.Load().(string)
 	isOfDelegation := func(r risks.Risk) bool { return slices.Contains(risks.DelegationKinds(), risks.Kind(r.ID)) }

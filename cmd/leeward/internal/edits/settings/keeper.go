@@ -14,6 +14,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/clientmap"
 	"leeward/cmd/leeward/internal/edits/rollout"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 )
@@ -355,7 +356,7 @@ func (k *Keeper) FileProblems(f *api.Findings) {
 		f.Warn("the configuration has changed, but is not in use: %s", file).Do("leeward reload --config-too")
 	} else if parts := NeedRestart(k.Config, k.InForce().Config); len(parts) > 0 {
 		f.Warn("parts of the configuration need a restart: %s", strings.Join(parts, ", ")).
-			Do("restart this node: systemctl restart leeward")
+			Do("restart this node: %s", supervisor.Here().Restart)
 	}
 
 	if k.LostKey() {

@@ -23,6 +23,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/tools/check"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -269,7 +270,8 @@ func (h Host) apply(p Plan) error {
 	}
 
 	// No reload comes first: if the process failed, the node would take the way back for a newer edit.
-	if len(settings.NeedRestart(p.Config, next)) > 0 && !h.leavesAddress(next) {
+	needsProcess := len(settings.NeedRestart(p.Config, next)) > 0
+	if needsProcess && !supervisor.IsContainer() && !h.leavesAddress(next) {
 		err = newProcess(p.Config)
 	}
 
@@ -342,36 +344,43 @@ func (h Host) leavesAddress(next *config.Config) bool {
 	})
 }
 
-// CatchUp puts the configuration into service if the server runs with an earlier one.
+// CatchUp puts the configuration into service if the server runs with an earlier one. A container would end with its
+// first process, so there it asks the user for a restart in place of starting a new process.
 func (h Host) CatchUp() error {
 	cfg, err := h.Load(h.File)
 	if err != nil {
 		return err
 	}
 	if h.leavesAddress(cfg) {
-		h.Printf("This node has a new address. To use it, run here: systemctl restart leeward\n")
+		h.Printf("This node has a new address. To use it, run here: %s\n", supervisor.Here().Restart)
 		return nil
 	}
 
-	steps := []func() error{
-		func() error { return reload(cfg, api.ReloadRequest{ConfigToo: true}, nil) },
-		func() error { return newProcess(cfg) },
+	if outdated, err := isOutdated(cfg); !outdated {
+		return err
 	}
-	for _, step := range steps {
-		status, err := acrossUpgrade(Server(cfg).BriefStatus)
-		if IsStopped(err) {
-			return nil
-		}
-		if err != nil || !status.ConfigOutdated {
-			return err
-		}
+	if err := reload(cfg, api.ReloadRequest{ConfigToo: true}, nil); err != nil {
+		return err
+	}
+	h.Result.Changed = true
 
-		if err := step(); err != nil {
-			return err
-		}
-		h.Result.Changed = true
+	if outdated, err := isOutdated(cfg); !outdated {
+		return err
 	}
-	return nil
+	if supervisor.IsContainer() {
+		h.Printf("Some of the settings need a restart. Run here, before any other step: %s\n", supervisor.Here().Restart)
+		return nil
+	}
+	return newProcess(cfg)
+}
+
+// isOutdated reports whether a server runs, and has an earlier configuration.
+func isOutdated(cfg *config.Config) (bool, error) {
+	status, err := acrossUpgrade(Server(cfg).BriefStatus)
+	if IsStopped(err) {
+		return false, nil
+	}
+	return err == nil && status.ConfigOutdated, err
 }
 
 // IsStopped reports whether an error means that no server runs.

@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/cmd/leeward/internal/tools/setup"
@@ -96,7 +97,7 @@ func (j *job) addJoin(s *steps, added server) (err error) {
 	}
 	s.add("Open port 53 of %s for all, and port %d between the nodes: UDP and TCP.", added.Addresses[0],
 		j.cfg.Cluster.Listen.Port())
-	s.add("Install Leeward there, run \"leeward join\", and paste this secret line:\n%s", j.Result.Line)
+	s.add("Install Leeward there, run %q, and paste this secret line:\n%s", supervisor.Here().Join, j.Result.Line)
 	return nil
 }
 
@@ -207,9 +208,9 @@ func (j *job) addHandOver(s *steps, m move) {
 	if len(j.zonesOn(name)) > 0 && j.runs(name) {
 		s.add("To keep the comments in the zone files, copy /etc/leeward/zones from %s to the new host.", old)
 	}
-	s.add("On %s, if it still runs: systemctl disable --now leeward\n"+
+	s.add("On %s, if it still runs: %s\n"+
 		"   If that host stays, and only its address changes, run \"leeward sync\" there instead of this and "+
-		"join.", old)
+		"join.", old, supervisor.Here().Disable)
 }
 
 func (j *job) stepsOfRemove(m move) error {
@@ -237,7 +238,7 @@ func (j *job) stepsOfRemove(m move) error {
 		if d := j.status.Dynamic; d != nil && d.Leader == name {
 			s.add("Wait until leeward status no longer says that %s decides the dynamic updates.", name)
 		}
-		s.add("On %s, run: systemctl disable --now leeward", name)
+		s.add("On %s, run: %s", name, supervisor.Here().Disable)
 		s.add("Repeat this command here, to take %s out of the configuration: %s", name, j.again)
 	}
 

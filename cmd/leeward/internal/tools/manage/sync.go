@@ -13,6 +13,7 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/share"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
@@ -122,7 +123,7 @@ func source(h change.Host, answers []share.Answer) (*share.Answer, error) {
 		}
 	}
 	if slices.ContainsFunc(answers, func(a share.Answer) bool { return a.Refusal == share.NotListed }) {
-		reasons = append(reasons, "If this host was removed or replaced, run here: systemctl disable --now leeward")
+		reasons = append(reasons, "If this host was removed or replaced, run here: "+supervisor.Here().Disable)
 	}
 	if newest == nil || hasUnusedEdit {
 		return nil, errors.New("nothing was changed: " + strings.Join(reasons, "\n"))

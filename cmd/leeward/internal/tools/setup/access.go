@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
+	"slices"
 	"strconv"
 	"syscall"
 )
@@ -77,7 +78,27 @@ func isClosedToServer(path string) (bool, error) {
 	if err = test.Run(); errors.As(err, new(*exec.ExitError)) {
 		return true, nil
 	}
+	if errors.Is(err, exec.ErrNotFound) { // the container image has no other programs
+		return isClosedByMode(path, rights)
+	}
 	return false, err
+}
+
+// isClosedByMode reports whether the owner and mode of a file keep a user from reading it.
+func isClosedByMode(path string, rights syscall.Credential) (bool, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return false, err
+	}
+
+	read := fs.FileMode(0o004)
+	switch owner := ownerOf(info); {
+	case owner.Uid == rights.Uid:
+		read = 0o400
+	case slices.Contains(rights.Groups, owner.Gid):
+		read = 0o040
+	}
+	return info.Mode()&read == 0, nil
 }
 
 func parseID(text string) uint32 {

@@ -15,6 +15,7 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/share"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
@@ -54,8 +55,8 @@ func (h Installer) Init(ctx context.Context, s Plan, resolvers []netip.AddrPort)
 	if err == nil {
 		h.Result.Line, err = h.line(written.ModTime()) // so that a repeated init prints the same
 	}
-	return fmt.Sprintf("%s\nOn each standby, run \"leeward join\", and paste this secret line:\n%s\n%s",
-		firewall, h.Result.Line, LastStep), err
+	return fmt.Sprintf("%s\nOn each standby, run %q, and paste this secret line:\n%s\n%s",
+		firewall, supervisor.Here().Join, h.Result.Line, LastStep), err
 }
 
 // isSetUp reports whether this host has a configuration other than the example.
@@ -278,10 +279,16 @@ const exampleZone = "zones/example.zone"
 
 // isExample reports whether a file is one of those in packaging/etc.
 func (h Installer) isExample(name string) bool {
+	text := h.text(name)
+	if supervisor.IsContainer() { // undo the edit of packaging/container/files
+		text = strings.Replace(text, "Answers on all addresses.", "Answers on this host only.", 1)
+		text = strings.Replace(text, `["0.0.0.0:53"]`, `["127.0.0.1:53"]`, 1)
+	}
+
 	return slices.Contains([]string{
 		"cf01665441a08f0e81f389405e296efd040a12dcf3a47203d097f97d18733dfe",
 		"04d02994cae494728c1aaac4ca51083c36f193904929f03411c1b784a6d89698",
-	}, fmt.Sprintf("%x", sha256.Sum256([]byte(h.text(name)))))
+	}, fmt.Sprintf("%x", sha256.Sum256([]byte(text))))
 }
 
 // isFree reports whether a file may be written.

@@ -177,7 +177,7 @@ func (h Installer) adapt(cfg *config.Config, f file, peers []share.Answer) (text
 	}
 
 	listen := util.Map(among(h.Addresses, append([]netip.Addr{self.Local}, self.Addresses...)...), Bracketed)
-	isTaken := isLoopbackTaken()
+	isTaken := isLoopbackTaken(cfg)
 	if !isTaken {
 		listen = append(listen, "127.0.0.1")
 	}
@@ -275,12 +275,12 @@ func (h Installer) unknownHost(cfg *config.Config, peers []share.Answer) error {
 }
 
 // isLoopbackTaken reports whether another program than the service has port 53 of 127.0.0.1.
-func isLoopbackTaken() bool {
+func isLoopbackTaken(cfg *config.Config) bool {
 	l, err := net.Listen("tcp", "127.0.0.1:53")
 	if err == nil {
 		l.Close()
 	}
-	return errors.Is(err, syscall.EADDRINUSE) && hasService() && systemctl("is-active") != nil
+	return errors.Is(err, syscall.EADDRINUSE) && isKnownStopped(cfg)
 }
 
 // lostZones returns the zone files that this node had before it was reinstalled, from the copies of another node.

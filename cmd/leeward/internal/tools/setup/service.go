@@ -17,6 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/share"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/internal/release"
@@ -39,6 +40,16 @@ func systemctl(args ...string) error {
 	return nil
 }
 
+// isKnownStopped reports whether the service or the container's server does not run. Nothing is known of a server that
+// the user starts in another way.
+func isKnownStopped(cfg *config.Config) bool {
+	if supervisor.IsContainer() {
+		_, err := change.Server(cfg).BriefStatus()
+		return change.IsStopped(err)
+	}
+	return hasService() && systemctl("is-active") != nil
+}
+
 const (
 	patience = 25 * time.Second // for a new node to hear the others, fetch its zones, and probe the servers
 	steady   = 4 * time.Second  // a member that has joined over TCP counts as alive for 3 s, even without UDP
@@ -48,9 +59,10 @@ const (
 const untestedFile = ".notify-untested"
 
 // Start makes sure that the service runs with the present files, and prints what works and what does not. If the files
-// were copied, the other hosts may come later.
+// were copied, the other hosts may come later. A container cannot start another, so there the user does that.
 func (h Installer) Start(ctx context.Context, copied bool) error {
-	if !hasService() {
+	inContainer := supervisor.IsContainer()
+	if !inContainer && !hasService() {
 		h.Printf("This host has no systemd service. Start the server: leeward serve --last-good\n")
 		return nil
 	}
@@ -60,17 +72,25 @@ func (h Installer) Start(ctx context.Context, copied bool) error {
 	}
 	server := change.Server(cfg)
 	server.ForTerminal()
-	if err := h.run(server); err != nil {
+	switch {
+	case !inContainer:
+		err = h.run(server)
+	case isKnownStopped(cfg):
+		h.Printf("Nothing is tested yet. Start the server, and test it:\n"+
+			"  %s\n  docker compose exec leeward leeward join --copied\n", supervisor.Here().Start)
+		return h.markUntested(cfg)
+	default:
+		err = requireCurrent(server)
+	}
+	if err != nil {
 		return err
 	}
 
 	if os.Remove(h.path(state.NewFile)) == nil { // the server has read it
 		h.Result.Changed = true
 	}
-	if h.Result.Changed && len(cfg.Incidents.Webhooks) > 0 {
-		if err := os.WriteFile(h.path(untestedFile), nil, public); err != nil {
-			return err
-		}
+	if err := h.markUntested(cfg); err != nil {
+		return err
 	}
 
 	r, status, err := h.awaitHealth(ctx, server, cfg, copied)
@@ -85,6 +105,25 @@ func (h Installer) Start(ctx context.Context, copied bool) error {
 	h.Result.Failed, h.Result.Waiting = r.failed, util.NotNil(r.waiting)
 	h.Printf("%s", r.text)
 	return err
+}
+
+// markUntested makes the next test send a message, if the command has changed anything.
+func (h Installer) markUntested(cfg *config.Config) error {
+	if !h.Result.Changed || len(cfg.Incidents.Webhooks) == 0 {
+		return nil
+	}
+	return os.WriteFile(h.path(untestedFile), nil, public)
+}
+
+// requireCurrent returns an error if the server in a container runs with other files, because the tests would not be
+// about the present ones.
+func requireCurrent(server *admin.Client) error {
+	status, err := server.BriefStatus()
+	if err != nil || !status.ConfigOutdated {
+		return err
+	}
+	return fmt.Errorf("the server runs with an earlier configuration. Run %q, and repeat the command",
+		supervisor.Here().Restart)
 }
 
 // run enables and starts the service. It reloads or restarts it only if it runs with other files.
