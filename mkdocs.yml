@@ -15,6 +15,7 @@ nav:
   - Start:
       - start/install.md
       - start/one-name.md
+      - start/compose.md
       - start/two-servers.md
       - start/unattended.md
       - start/getting-started.md

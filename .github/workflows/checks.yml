@@ -21,6 +21,7 @@ jobs:
           - worlds
           - tools race
           - tools laboratory greedy_customer packages
+          - tools compose container
           - fuzz_programs fuzz
     runs-on: ubuntu-latest
     timeout-minutes: 60
@@ -36,7 +37,7 @@ jobs:
         with:
           node-version: 22
       - uses: mamba-org/setup-micromamba@v2
-        if: contains(matrix.steps, 'kubernetes')
+        if: contains(matrix.steps, 'kubernetes') || contains(matrix.steps, 'compose')
       - uses: actions/cache@v4
         with:
           path: |

@@ -81,7 +81,7 @@ func TestBlocksOf(t *testing.T) {
 //	follows <!-- from examples/FILE -->    compared with that file, which TestExamples checks
 //	begins with a key of leeward.yaml      loaded, together with the complete example
 //	has records with the class IN          checked as a part of a zone
-//	is fenced, on a page about init        run by packaging/debian/test-start, which fails if it leaves one out
+//	is fenced, on a page about init        run by packaging/debian/test-start or container/test, which leave none out
 //	is named by "block" in a story there   run or compared there
 //	is named by "recipe" in a script       run there
 //	is listed in testdata/blocks.txt       what that line says
@@ -91,6 +91,7 @@ func TestDocumentedBlocks(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	followed := []string{"start/one-name.md", "start/two-servers.md", "start/compose.md"}
 	tested := slices.Concat(scriptedBlocks(t, pages), storyBlocks(t, pages), listedBlocks(t, pages))
 	for name, text := range pages {
 		for _, b := range blocksOf(name, text) {
@@ -102,7 +103,7 @@ func TestDocumentedBlocks(t *testing.T) {
 				err = checkConfiguration(t, b, pages)
 			case isZoneText(b):
 				err = checkZoneText(t, b, pages)
-			case (name == "start/one-name.md" || name == "start/two-servers.md") && strings.Contains(text, b.text+"```"):
+			case slices.Contains(followed, name) && strings.Contains(text, b.text+"```"):
 			case !slices.Contains(tested, b):
 				err = fmt.Errorf(`no test runs this block: add "recipe %s 'TEXT IN THE BLOCK' FILE" to a script in `+
 					"testdata/manual and run the file there, or give the reason in testdata/blocks.txt", name)

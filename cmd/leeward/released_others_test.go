@@ -80,7 +80,7 @@ func statusPage(t *testing.T) (lines []string) {
 // and the alerts.
 func packages(t *testing.T) (lines []string) {
 	for file, pattern := range map[string]string{
-		"container/Containerfile":      `(?m)^(?:USER|VOLUME|STOPSIGNAL|ENTRYPOINT) .*|\d+/(?:udp|tcp)\b`,
+		"../Dockerfile":                `(?m)^(?:USER|VOLUME|STOPSIGNAL|ENTRYPOINT) .*|\d+/(?:udp|tcp)\b`,
 		"debian/control":               `(?m)^Package: .*`,
 		"prometheus/leeward.rules.yml": `alert: \w+`,
 		"systemd/leeward.service":      `(?m)^(?:Type|User|Group|\w+Directory|\w+DirectoryMode)=.*`,
