@@ -28,6 +28,7 @@ import (
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/node/sockets"
 	"leeward/cmd/leeward/internal/node/startup"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/node/systemd"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/tools/check"
@@ -166,7 +167,16 @@ func serve(ctx context.Context, st start) (err error) {
 	if st.former != nil {
 		_ = st.former.Send(handover.Message{Kind: handover.Failed, Version: version, Words: err.Error()}, nil) // it may be gone
 	}
-	return err
+	return withSetUpAdvice(err, st.file)
+}
+
+// withSetUpAdvice adds the first step to the error of a container that was started with an empty volume.
+func withSetUpAdvice(err error, file string) error {
+	_, unread := os.Stat(file)
+	if !supervisor.IsContainer() || !errors.Is(unread, os.ErrNotExist) {
+		return err
+	}
+	return fmt.Errorf("%w\nOn a new host, first run init or join: see docs/start/compose.md", err)
 }
 
 func (st *start) dropRights(cfg *config.Config, log *slog.Logger) error {

@@ -20,7 +20,7 @@ type Commands struct {
 func Here() Commands {
 	if IsContainer() {
 		return Commands{
-			Start:   "docker compose up -d",
+			Start:   "docker compose up -d --wait",
 			Stop:    "docker compose stop",
 			Restart: "docker compose restart",
 			Status:  "docker compose ps",
