@@ -19,6 +19,7 @@ nav:
       - start/two-servers.md
       - start/unattended.md
       - start/getting-started.md
+      - start/questions.md
       - start/concepts.md
       - start/three-nodes.md
   - Guides:
@@ -29,6 +30,7 @@ nav:
       - guides/clients.md
       - guides/beacon.md
       - guides/zones.md
+      - guides/split-horizon.md
       - guides/console.md
       - guides/replication.md
       - guides/delegation.md
@@ -65,12 +67,21 @@ nav:
       - reference/risks.md
       - reference/weak-points.md
       - reference/drains.md
+      - reference/drill.md
+      - reference/checks.md
       - reference/verdicts.md
       - reference/answers.md
       - reference/client-map.md
+      - reference/beacon.md
+      - reference/zone-files.md
+      - reference/edits.md
+      - reference/dnssec.md
+      - reference/dynamic.md
       - reference/transfers.md
       - reference/private-zones.md
       - reference/api.md
+      - reference/powerdns-api.md
+      - reference/dyndns.md
       - reference/access.md
       - reference/history.md
       - reference/incidents.md

@@ -60,6 +60,7 @@ func TestMain(m *testing.M) {
 //	everywhere PORT PORT CLIENTS NAME...
 //	                                   expect the same addresses from both servers for clients in each of these networks
 //	recipe PAGE 'TEXT' FILE            write the code block of the manual that contains TEXT to a file
+//	printed FILE                       expect the lines of a file, such as output in the manual, in the last output
 //	merge KEYS CONFIG                  add the keys in one YAML file to another
 //	endpoints ADDR FILE                serve the records in a file to external-dns
 //	documented STATE RESTORED          expect that docs/reference/state.md lists the files of two state directories
@@ -112,6 +113,7 @@ func runScripts(t *testing.T, directory string, variables ...string) {
 			"world":      notNegated(makeWorld),
 			"everywhere": notNegated(scriptEverywhere),
 			"recipe":     notNegated(recipe),
+			"printed":    notNegated(expectPrinted),
 			"merge":      notNegated(mergeFiles),
 			"endpoints":  notNegated(serveEndpoints),
 			"documented": notNegated(documentedState),
