@@ -57,6 +57,21 @@ func TestSiteLinks(t *testing.T) {
 	}
 }
 
+// Each entry of titles.js is for a section that exists.
+func TestSiteOtherTitles(t *testing.T) {
+	_, content := siteFiles(t)
+	entries := regexp.MustCompile(`(?m)^  "([^"#]*)#?([^"]*)":`).FindAllStringSubmatch(content["titles.js"], -1)
+	if len(entries) == 0 {
+		t.Fatal("titles.js has no entries")
+	}
+
+	for _, m := range entries {
+		if !strings.Contains(content[m[1]], ` id="`+m[2]+`"`) {
+			t.Errorf("titles.js: %s has no section %s", m[1], m[2])
+		}
+	}
+}
+
 // A browser that opens the site as local files finds the answer to a question among the first three results.
 func TestSiteSearch(t *testing.T) {
 	testenv.Long(t)
@@ -115,6 +130,12 @@ var questions = []struct{ text, page string }{
 	{"switch to the standby manually", "running/operations"},
 	{"swap primary and standby", "running/operations"},
 	{"cloudflare proxy", "start/one-name"},
+	{"self-signed certificate health check", "guides/checks"},
+	{"wildcard record", "guides/zones"},
+	{"reverse DNS PTR", "guides/zones"},
+	{"split horizon", "guides/split-horizon"},
+	{"add a third nameserver", "running/cluster"},
+	{"turn off DNSSEC", "guides/dnssec"},
 }
 
 func TestSiteAnswersQuestions(t *testing.T) {
@@ -141,7 +162,7 @@ func TestSiteAnswersQuestions(t *testing.T) {
 			t.Logf("%q finds %s, want %s", q.text, first[1], q.page)
 		}
 	}
-	if answered < 24 {
-		t.Errorf("the first three results answer %d of %d questions, want at least 24", answered, len(questions))
+	if answered < 30 {
+		t.Errorf("the first three results answer %d of %d questions, want at least 30", answered, len(questions))
 	}
 }

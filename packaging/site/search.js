@@ -2,22 +2,92 @@
 "use strict";
 
 const mostResults = 20;
-const fillers = new Set(("a an and are be can do does for from how i if in is it me my of on or that the this to " +
-  "what when where which why with").split(" "));
+const fillers = new Set(("a about an and any are as at be by can could did do does for from get has have how i if in " +
+  "into is it its leeward make me mean much my need of on or our possible s setup should so some that the their " +
+  "there this to use using want was way we what when where which who why will with would you your").split(" "));
 
 // Most readers want to know what to do, so these folders count for less.
-const folderWeights = {reference: 0.85, internals: 0.6};
+const folderWeights = {reference: 0.85, internals: 0.7};
 
-// stem removes common endings, so that "checks" finds "checking".
+// Each further section of a page counts for less by this factor, so that the first results show several pages.
+const repeatWeight = 0.85;
+
+// A section with more different words than this counts for less, because it matches many questions by chance.
+const usualSize = 80;
+
+// People write these in several ways.
+const spellings = [
+  [/\b(health|name|load|split)(check|server|balanc|brain|horizon)/g, "$1 $2"],
+  [/\bdata ?cent(er|re)/g, "colo"],
+  [/\b(fail|back|set|roll|web|down|geo)(?:s|ed|ing)?[ -](over|back|up|site|time|dns)\b/g, "$1$2"],
+  [/\b(log|sign)[ -]in\b/g, "login"],
+  [/\blet['’]?s ?encrypt/g, "letsencrypt"],
+  [/\bturn(s|ed|ing)? on\b/g, "enable"],
+  [/\bturn(s|ed|ing)? off\b/g, "disable"],
+  [/\bcan['’]?t\b|\bcannot\b|\bwon['’]t\b|n['’]t\b/g, " not"],
+];
+
+// stem removes common endings, so that "checks" finds "checking", and "logging" finds "logs".
 function stem(word) {
-  return word.length > 3 ? word.replace(/(?<![su])s$/, "").replace(/(?<=...)(ing|ed|e)$/, "") : word;
+  if (word.length <= 3) {
+    return word;
+  }
+  return word.replace(/ie[sd]$/, "y").replace(/(?<![su])s$/, "").replace(/(?<=.....)ly$/, "")
+    .replace(/(?<=..)([gmnpt])\1(ing|ed)$/, "$1").replace(/(?<=...)(ing|ed|e)$/, "");
 }
 
-// Readers write these as one word, and the manual as two.
-const compounds = /\b(health)(check)/g;
+// The words of a line mean the same to a reader. The first is the one that the manual prefers.
+const synonyms = new Map([
+  "address ip",
+  "alert alarm notification notify",
+  "allowlist whitelist",
+  "automatic auto",
+  "certificate cert ssl",
+  "change modify",
+  "client visitor",
+  "configuration config configure conf",
+  "console gui ui webui",
+  "create generate",
+  "database db",
+  "dyndns ddns",
+  "failover switchover",
+  "install installation",
+  "kubernetes k8s",
+  "licence license",
+  "lost lose",
+  "mail email",
+  "memory ram",
+  "migrate migration",
+  "nearest closest",
+  "primary master",
+  "remove delete",
+  "secondary slave",
+  "site website",
+  "setting option",
+  "several multiple",
+  "test verify validate",
+  "undo revert rollback",
+].flatMap(line => line.split(" ").map(stem).map((word, _, all) => [word, all[0]])));
+
+// spelled returns the words of a text in lower case, each in one spelling.
+function spelled(text) {
+  const plain = spellings.reduce((result, [from, to]) => result.replace(from, to), text.toLowerCase());
+  return plain.match(/[\p{L}\p{N}]+/gu) ?? [];
+}
+
+function term(word) {
+  const stemmed = stem(word);
+  return synonyms.get(stemmed) ?? stemmed;
+}
 
 function words(text) {
-  return (text.toLowerCase().replace(compounds, "$1 $2").match(/[\p{L}\p{N}]+/gu) ?? []).map(stem);
+  return spelled(text).map(term);
+}
+
+// tellingWords leaves out the fillers, unless the text has nothing else.
+function tellingWords(text) {
+  const telling = spelled(text).filter(word => !fillers.has(word));
+  return telling.length ? telling.map(term) : words(text);
 }
 
 // passagesOf splits an element into the parts that a result can quote: rows, items, or the whole.
@@ -39,19 +109,26 @@ function sectionsOf(page) {
 
     const heading = element.textContent.replace(/#$/, "");
     const title = sections.length ? `${sections[0].title} › ${heading}` : heading;
-    sections.push({url: `${page.url}#${element.id}`, title, heading: words(heading), passages: []});
+    const url = `${page.url}#${element.id}`;
+    const headings = [heading, ...heading.split(": "), ...otherTitles[url]?.split(";") ?? []].map(tellingWords);
+    sections.push({url, title, headings, passages: []});
   }
 
+  const pageWords = new Set();
   for (const section of sections) {
-    section.words = new Set([...words(section.title), ...section.passages.flatMap(passage => passage.words)]);
+    const inText = section.passages.flatMap(passage => passage.words);
+    section.words = new Set([...words(section.title), ...section.headings.flat(), ...inText]);
+    section.words.forEach(word => pageWords.add(word));
+    section.pageWords = pageWords;
   }
   return sections;
 }
 
+const sections = pages.flatMap(sectionsOf);
+
 // rarities returns a weight for each word of the query: the fewer sections have it, the more it says.
-function rarities(query, sections) {
-  const telling = query.toLowerCase().split(/\s+/).filter(word => !fillers.has(word));
-  return new Map(words(telling.join(" ") || query).map(word => {
+function rarities(query) {
+  return new Map(tellingWords(query).map(word => {
     const count = sections.filter(section => section.words.has(word)).length;
     return [word, Math.log(1 + sections.length / (1 + count))];
   }));
@@ -72,10 +149,37 @@ function rate(section, query, weights) {
   const best = section.passages.map(passage => ({text: passage.text, score: ratePassage(passage)}))
     .reduce((a, b) => (b.score > a.score ? b : a), {text: section.passages[0]?.text ?? "", score: 0});
 
+  // A heading counts most if it has all words of the query, and no others.
+  const all = sum(() => true);
   const title = words(section.title);
-  const score = sum(word => section.words.has(word)) + best.score +
-    sum(word => title.includes(word)) + sum(word => section.heading.includes(word));
-  return {section, quote: best.text, score: score * (folderWeights[section.url.split("/")[0]] ?? 1)};
+  const rateHeading = heading => {
+    const matched = sum(word => heading.includes(word));
+    const shareOfHeading = heading.filter(word => weights.has(word)).length / heading.length;
+    const fit = Math.sqrt(shareOfHeading) * matched / all;
+    return sum(word => heading.includes(word) || title.includes(word)) + 3 * fit * matched;
+  };
+
+  const found = sum(word => section.words.has(word));
+  const inText = (found + best.score) * Math.min(1, usualSize / section.words.size) ** 0.25;
+  const inAnyHeading = sum(word => section.headings.some(heading => heading.includes(word)));
+  const inTitle = Math.max(...section.headings.map(rateHeading)) + inAnyHeading / 2;
+
+  // A section counts for less if it lacks words of the query, above all if the rest of its page lacks them too.
+  const completeness = Math.sqrt((found + sum(word => section.pageWords.has(word))) / (2 * all));
+  const folderWeight = folderWeights[section.url.split("/")[0]] ?? 1;
+  return {section, quote: best.text, score: (inText + inTitle) * completeness * folderWeight};
+}
+
+// ranked returns the results with the best first.
+function ranked(results) {
+  const byScore = (a, b) => b.score - a.score;
+  const pageWeights = new Map();
+  return results.sort(byScore).map(result => {
+    const page = result.section.url.split("#")[0];
+    const weight = pageWeights.get(page) ?? 1;
+    pageWeights.set(page, weight * repeatWeight);
+    return {...result, score: result.score * weight};
+  }).sort(byScore);
 }
 
 function show({section, quote}, weights) {
@@ -84,7 +188,7 @@ function show({section, quote}, weights) {
 
   const text = document.createElement("p");
   for (const part of quote.split(/([\p{L}\p{N}]+)/u)) {
-    const found = weights.has(stem(part.toLowerCase()));
+    const found = words(part).some(word => weights.has(word));
     text.append(found ? Object.assign(document.createElement("mark"), {textContent: part}) : part);
   }
 
@@ -94,10 +198,9 @@ function show({section, quote}, weights) {
 }
 
 function search(query) {
-  const sections = pages.flatMap(sectionsOf);
-  const weights = rarities(query, sections);
+  const weights = rarities(query);
   const results = sections.map(section => rate(section, query, weights)).filter(result => result.score > 0);
-  results.sort((a, b) => b.score - a.score).slice(0, mostResults).forEach(result => show(result, weights));
+  ranked(results).slice(0, mostResults).forEach(result => show(result, weights));
 
   document.querySelector("input[name=q]").value = query;
   document.getElementById("summary").textContent =
