@@ -14,10 +14,11 @@ lint: ## check the Go code without running it
 
 check: lint test ## lint and test: run this before a commit
 
-package: ## write a Debian package of the last commit to dist/; needs mkdocs and dpkg-deb
-	set -e; work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
-	go run ./packaging/release --out "$$work/release" --only "linux-$$(go env GOARCH)" --bom=false; \
-	packaging/debian/build "$$work"/release/leeward-*-linux-*.tar.gz dist
+package: ## write a Debian package, an rpm and an archive of the last commit to dist/
+	@set -e; work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; . .ci/flags; \
+	go run ./packaging/release --out "$$work/release" --only "linux-$$(go env GOARCH)" --bom=false --site=false >/dev/null; \
+	mkdir -p dist; \
+	for file in "$$work"/release/leeward*; do mv "$$file" dist; echo "dist/$${file##*/}"; done
 
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-8s %s\n", $$1, $$2 }' Makefile

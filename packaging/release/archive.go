@@ -20,6 +20,8 @@ type file struct {
 	program bool
 }
 
+func byName(a, b file) int { return strings.Compare(a.name, b.name) }
+
 // writeArchive writes a reproducible tar.gz archive: its bytes depend only on the names and contents of the files, and on the given
 // time.
 func writeArchive(path, dir string, at time.Time, files []file) error {
@@ -33,7 +35,7 @@ func writeArchive(path, dir string, at time.Time, files []file) error {
 		return err
 	}
 	archive := tar.NewWriter(zip)
-	files = slices.SortedFunc(slices.Values(files), func(a, b file) int { return strings.Compare(a.name, b.name) })
+	files = slices.SortedFunc(slices.Values(files), byName)
 	added := map[string]bool{}
 	for _, f := range files {
 		if err := addDirectories(archive, dir+"/"+f.name, at, added); err != nil {

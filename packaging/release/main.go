@@ -1,6 +1,6 @@
-// Command release builds the files of a release. For each system it writes a bill of materials, and an archive with the program,
-// manual pages, completions and licences. One more archive has the manual as a site, for which mkdocs must be
-// installed. SHA256SUMS has the checksums of all files.
+// Command release builds the files of a release. For each system it writes a bill of materials, and an archive with the
+// program, manual pages, completions, examples and licences. Linux also gets a Debian package and an rpm. One more
+// archive has the manual as a site, for which mkdocs must be installed. SHA256SUMS has the checksums of all files.
 //
 //	go run ./packaging/release --out dist
 //
@@ -30,11 +30,19 @@ func targets() []target {
 	}
 }
 
+// options says which files to build.
+type options struct {
+	targets []target
+	bom     bool
+	site    bool
+}
+
 func main() {
 	out := flag.String("out", "dist", "`directory` to create")
 	commit := flag.String("commit", "HEAD", "commit to build")
 	only := flag.String("only", "", "systems to build for, such as linux-amd64,linux-arm64 (default: all)")
 	bom := flag.Bool("bom", true, "write bills of materials (downloads the tool for it)")
+	site := flag.Bool("site", true, "write the manual as a site (needs mkdocs)")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "release: unexpected argument %q\n", flag.Arg(0))
@@ -42,7 +50,7 @@ func main() {
 	}
 	chosen, err := choose(*only)
 	if err == nil {
-		err = release(*commit, *out, chosen, *bom)
+		err = release(*commit, *out, options{targets: chosen, bom: *bom, site: *site})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
@@ -67,7 +75,7 @@ func choose(names string) ([]target, error) {
 }
 
 // release writes all files to a temporary directory, and renames it to out when it is complete.
-func release(commit, out string, chosen []target, bom bool) error {
+func release(commit, out string, o options) error {
 	if _, err := os.Stat(out); err == nil {
 		return fmt.Errorf("%s exists: remove it, or choose another directory with --out", out)
 	}
@@ -91,11 +99,13 @@ func release(commit, out string, chosen []target, bom bool) error {
 	if err != nil {
 		return err
 	}
-	if err := src.releaseSite(temporary); err != nil {
-		return err
+	if o.site {
+		if err := src.releaseSite(temporary); err != nil {
+			return err
+		}
 	}
-	for _, t := range chosen {
-		if err := src.releaseTarget(temporary, t, common, bom); err != nil {
+	for _, t := range o.targets {
+		if err := src.releaseTarget(temporary, t, common, o.bom); err != nil {
 			return fmt.Errorf("%s: %w", t, err)
 		}
 	}
@@ -108,7 +118,7 @@ func release(commit, out string, chosen []target, bom bool) error {
 	return os.Rename(temporary, out)
 }
 
-// releaseTarget writes the archive for one system, and its bill of materials.
+// releaseTarget writes the archive for one system, its packages, and its bill of materials.
 func (s *source) releaseTarget(out string, t target, common []file, bom bool) error {
 	progress("building for %s", t)
 	program, err := s.build(t)
@@ -122,13 +132,18 @@ func (s *source) releaseTarget(out string, t target, common []file, bom bool) er
 	if err != nil {
 		return err
 	}
-	files := append([]file{{name: "leeward", path: program, program: true}}, common...)
+	files := slices.Concat([]file{{name: "leeward", path: program, program: true}}, common, licences)
 	name := fmt.Sprintf("leeward-%s-%s", s.version, t)
 	archive := filepath.Join(out, name+".tar.gz")
-	if err := writeArchive(archive, name, s.time, append(files, licences...)); err != nil {
+	if err := writeArchive(archive, name, s.time, files); err != nil {
 		return err
 	}
 	fmt.Println(filepath.Base(archive))
+	if t.os == "linux" {
+		if err := s.releasePackages(out, t, files); err != nil {
+			return err
+		}
+	}
 	if !bom {
 		return nil
 	}

@@ -142,7 +142,7 @@ func (s *source) commonFiles() ([]file, error) {
 	for _, name := range append(pages, "LICENSE", "NOTICE") {
 		files = append(files, file{name: name, path: filepath.Join(s.files(), name)})
 	}
-	for _, dir := range []string{"docs", "packaging/systemd", "packaging/etc"} {
+	for _, dir := range []string{"docs", "examples", "packaging/systemd", "packaging/etc"} {
 		more, err := filesBelow(filepath.Join(s.files(), dir), filepath.Base(dir)+"/")
 		if err != nil {
 			return nil, err
@@ -209,21 +209,31 @@ func output(dir, name string, args ...string) (string, error) {
 	return strings.TrimRight(string(out), "\n"), err
 }
 
+// runTool builds a Go program, which is given as PACKAGE@VERSION, runs it in a directory, and returns its output.
+func runTool(dir, tool string, args ...string) ([]byte, error) {
+	cmd := exec.Command("go", append([]string{"run", "-trimpath", tool}, args...)...)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "GOFLAGS=", "CGO_ENABLED=0")
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w\n%s", tool, err, stderr.String())
+	}
+	return out, nil
+}
+
 // bomTool writes software bills of materials (SBOM) in the CycloneDX format. It is not in go.mod because of its many dependencies.
 const bomTool = "github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0"
 
 // writeBOM writes the bill of materials of a program: its modules with versions, checksums and licences. To be reproducible, it has no
 // serial number and no time.
 func (s *source) writeBOM(path, program string) error {
-	cmd := exec.Command("go", "run", bomTool, "bin", "-json", "-output-version", "1.6", "-noserial", "-notimestamp", "-std",
+	out, err := runTool(s.dir, bomTool, "bin", "-json", "-output-version", "1.6", "-noserial", "-notimestamp", "-std",
 		"-licenses", "-assert-licenses", "-version", s.version, program)
-	cmd.Dir = s.dir // outside the module, so that its dependencies do not affect the tool
-	cmd.Env = append(os.Environ(), "GOFLAGS=", "CGO_ENABLED=0")
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
 	if err != nil {
-		return fmt.Errorf("bill of materials: %w\n%s", err, stderr.String())
+		return fmt.Errorf("bill of materials: %w", err)
 	}
 	bom, err := withoutTool(out)
 	if err != nil {
