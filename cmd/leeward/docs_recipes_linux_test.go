@@ -12,7 +12,8 @@ import (
 )
 
 // ownHost prepares new namespaces like a host with Leeward's package, and then runs its arguments. Changes of /etc,
-// /run and /var/lib stay in memory, and the network has no way out. The shell stays, as the parent of orphans.
+// /run, /var/lib and /usr/share/doc stay in memory, and the network has no way out. The shell stays, as the parent of
+// orphans.
 const ownHost = `
 mount -t tmpfs tmpfs /run
 mkdir /run/upper /run/work
@@ -26,6 +27,9 @@ id leeward || useradd --system --user-group --no-log-init leeward
 install -d /etc/leeward /etc/leeward/zones
 install -m 644 testdata/manual/leeward.yaml /etc/leeward
 install -m 644 testdata/manual/example.com.zone /etc/leeward/zones
+mount -t tmpfs -o mode=755 tmpfs /usr/share/doc
+mkdir /usr/share/doc/leeward
+cp -r ../../examples /usr/share/doc/leeward
 install -D -t /run/bin testdata/manual/systemctl testdata/manual/host
 install -d -o leeward -g leeward /var/lib/leeward /run/leeward
 touch /run/bin/leeward

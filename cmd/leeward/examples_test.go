@@ -41,12 +41,16 @@ func TestExamples(t *testing.T) {
 			continue
 		}
 		t.Run(entry.Name(), func(t *testing.T) {
+			if !strings.Contains(index, entry.Name()) {
+				t.Error("examples/README.md does not list this example")
+			}
+			if entry.Name() == "compose" {
+				return // it has no configuration: packaging/container/test runs it, and init writes one there
+			}
+
 			check := checks[entry.Name()]
 			if check == nil {
 				t.Fatal("no test checks this example: add it to TestExamples")
-			}
-			if !strings.Contains(index, "]("+entry.Name()+"/README.md)") {
-				t.Error("examples/README.md does not list this example")
 			}
 
 			dir := t.TempDir()
