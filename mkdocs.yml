@@ -71,6 +71,8 @@ nav:
       - reference/checks.md
       - reference/verdicts.md
       - reference/answers.md
+      - reference/outside-names.md
+      - reference/sources.md
       - reference/client-map.md
       - reference/beacon.md
       - reference/zone-files.md
