@@ -53,7 +53,7 @@ func TestSchemaAcceptsReleased(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if validateBySchema("zones: {directroy: zones}") == nil {
+	if validateBySchema("zones: {folder: zones}") == nil {
 		t.Error("the schema accepts an unknown key")
 	}
 }

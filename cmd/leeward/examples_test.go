@@ -104,7 +104,8 @@ func checkManifest(t *testing.T, dir string) string {
 		}
 	}
 
-	certificates := regexp.MustCompile(`(?ms)^for name in leeward .*?^done$`).FindString(page(t, "guides/automation.md"))
+	loop := regexp.MustCompile(`(?ms)^for name in leeward .*?^done$`)
+	certificates := loop.FindString(page(t, "guides/automation.md"))
 	runShell(t, dir, "umask 077\n"+certificates+`
 		leeward keys new >gossip.key
 		leeward keys new >tools.key

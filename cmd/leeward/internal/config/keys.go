@@ -77,7 +77,13 @@ func Keys() []Key {
 		if k.keys != nil && k.fallback == nil && k.defaultWords == "" && k.description == "" {
 			return
 		}
-		described := Key{Path: path, Type: k.typeWords(), Default: k.defaultText(), Required: k.required, Means: k.description}
+		described := Key{
+			Path:     path,
+			Type:     k.typeWords(),
+			Default:  k.defaultText(),
+			Required: k.required,
+			Means:    k.description,
+		}
 		if k.keys == nil && !strings.Contains(path, "[]") {
 			described.Variable = variable(path)
 		}
