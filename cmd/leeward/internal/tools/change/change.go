@@ -368,7 +368,8 @@ func (h Host) CatchUp() error {
 		return err
 	}
 	if supervisor.IsContainer() {
-		h.Printf("Some of the settings need a restart. Run here, before any other step: %s\n", supervisor.Here().Restart)
+		h.Printf("Some of the settings need a restart. Run here, before any other step: %s\n",
+			supervisor.Here().Restart)
 		return nil
 	}
 	return newProcess(cfg)
