@@ -148,7 +148,8 @@ func (s *source) commonFiles() ([]file, error) {
 			return nil, err
 		}
 		for _, f := range more {
-			if !strings.HasSuffix(f.name, ".go") { // Go files embed the documentation
+			ext := filepath.Ext(f.name) // Go files only embed the documentation
+			if ext != ".go" && ext != ".gitignore" {
 				files = append(files, f)
 			}
 		}
