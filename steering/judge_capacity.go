@@ -60,11 +60,16 @@ func (r *Regions) total(sheets []Heard) []float64 {
 // coloLoads returns each colo's load, and how many slices the colo sheds. Both numbers are lower medians over the
 // reports from the colo's nodes.
 func coloLoads(n *Network, f *Facts) []Load {
+	reports := map[string][]Load{} // by colo
+	for _, h := range f.Sheets {
+		if h.Sheet.Load.Known && h.Age <= f.Stale {
+			reports[h.Sheet.Colo] = append(reports[h.Sheet.Colo], h.Sheet.Load)
+		}
+	}
+
 	loads := make([]Load, len(n.colos))
 	for c, colo := range n.colos {
-		reports := func(h Heard) bool { return h.Sheet.Colo == colo.Name && h.Sheet.Load.Known && h.Age <= f.Stale }
-		list := util.Map(util.Filter(f.Sheets, reports), func(h Heard) Load { return h.Sheet.Load })
-		if len(list) > 0 {
+		if list := reports[colo.Name]; len(list) > 0 {
 			value := median(list, func(a, b Load) int { return cmp.Compare(a.Value, b.Value) }).Value
 			shed := median(list, func(a, b Load) int { return cmp.Compare(a.Shed, b.Shed) }).Shed
 			loads[c] = Load{Known: true, Value: value, Shed: min(shed, Slices)}
