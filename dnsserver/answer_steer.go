@@ -38,12 +38,15 @@ func (a *responder) record(rs *outRRset, client *steering.Client) {
 	if a.ahead != nil {
 		queries = a.ahead.queries
 	}
-	cell := view.Tally.add(rs, queries)
+	view.Tally.eachCell(rs, func(cell tallyCell) {
+		view.Tally.count(cell, queries)
+		a.ahead.noteTally(cell)
+	})
 	view.Verdicts.CountShares(&rs.choice, queries)
 	view.Asked.add(client.Region, queries)
 
 	if a.ahead != nil {
-		a.ahead.choices, a.ahead.tally = a.ahead.choices+1, cell
+		a.ahead.choices++
 	}
 }
 
@@ -79,8 +82,7 @@ func (a *responder) countTarget(rs *outRRset, run *steering.Run) {
 	}
 
 	given.count(cell, a.ahead.queries)
-	a.ahead.targets++
-	a.ahead.given = cell
+	a.ahead.noteGiven(cell)
 }
 
 // choose makes the choice for the client. It looks up only those properties of the client that the choice depends on.
@@ -140,8 +142,11 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	if provisional {
 		choice.Settled, a.scope = false, max(a.scope, a.query.edns.subnet.source)
 	}
+
+	byRegion := regional && reach.Spans() || view.Map.Avoids() && reach.InColos()
 	if a.ahead != nil {
 		a.ahead.differ = a.ahead.differ || traits&steering.TraitLocation != 0 || provisional
+		a.ahead.noteRegion(byRegion, choice)
 		a.ahead.noteNeeds(reach, traits, sliced && choice.Sliced)
 		sliceDepth, traitDepth = depth, 0 // the scopes of these facets are added for each query
 	}
@@ -152,7 +157,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	switch {
 	case choice.Sliced:
 		depth = sliceDepth
-	case regional && reach.Spans(), view.Map.Avoids() && reach.InColos():
+	case byRegion:
 	case traits == 0:
 		return
 	default:

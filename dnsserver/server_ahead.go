@@ -59,10 +59,46 @@ type aheadClients struct {
 	needs   Facets
 	differ  bool // the response depends on something other than a facet, such as a random number
 
-	choices int       // number of steered RRsets that are counted
-	tally   tallyCell // counter of the last, if it has only one
-	targets int       // number of targets that are counted
-	given   givenCell // counter of the last
+	regional bool // the records or their counters in Tally and Given may differ between regions
+
+	choices          int // number of steered RRsets that are counted
+	tallies, targets int // numbers of the counters of each kind; cells has the first ones
+	cells            [maxCells]answerCells
+}
+
+// answerCells names two counters that an answer adds to. Either may be the zero value.
+type answerCells struct {
+	tally tallyCell
+	given givenCell
+}
+
+// maxCells limits the colos and the targets of an answer in an answerTable.
+const maxCells = 16
+
+// noteTally notes a counter of the Tally that the response adds to. c may be nil.
+func (c *aheadClients) noteTally(cell tallyCell) {
+	if c == nil {
+		return
+	}
+	if c.tallies < maxCells {
+		c.cells[c.tallies].tally = cell
+	}
+	c.tallies++
+}
+
+// noteGiven notes a counter of Given that the response adds to.
+func (c *aheadClients) noteGiven(cell givenCell) {
+	if c.targets < maxCells {
+		c.cells[c.targets].given = cell
+	}
+	c.targets++
+}
+
+// noteRegion notes whether the region matters for a choice. byRegion says that it matters for the set of addresses.
+// Even if it does not, the region orders the picks of count=, and selects the colo for which a fallback is counted.
+func (c *aheadClients) noteRegion(byRegion bool, choice *steering.Choice) {
+	ordersColos := len(choice.Picks()) > 0 || choice.Row >= steering.RowFallback
+	c.regional = c.regional || byRegion || ordersColos
 }
 
 // hasGroup reports whether the group replaces what the client map says about the client. c may be nil.

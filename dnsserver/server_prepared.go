@@ -18,8 +18,8 @@ import (
 // The table decides nothing. responder.respond makes the records, and notes in aheadClients what they depend on. The
 // cookie, the rate limit, the counters and the OPT record are still handled for each query.
 //
-// The key of an answer is its question, and the client's region if the answer is steered. The hash of a key leads to a
-// slot, and the slot to the answer.
+// The key of an answer is its question, and the client's region if the answer depends on it. The hash of a key leads
+// to a slot, and the slot to the answer.
 type answerTable struct {
 	*tableMemory
 	octets []byte // the used part of tableMemory.space
@@ -36,7 +36,7 @@ type answerTable struct {
 
 // tableMemory lies outside Go's heap. So a socket without queries costs nothing, even under GOMEMLIMIT.
 type tableMemory struct {
-	space   [tableSize]byte // for each answer: a preparedAnswer, its key and its records
+	space   [tableSize]byte // for each answer: a preparedAnswer, its cells, its key and its records
 	buckets [1 << 14][4]tableSlot
 }
 
@@ -78,17 +78,57 @@ const (
 
 // preparedAnswer is what responder.respond leaves in the responder, besides the records.
 type preparedAnswer struct {
-	size   uint16 // of the records
-	flags  uint16
-	counts [headerSize - answerSection]byte
-	tally  tallyCell
-	given  givenCell
+	size      uint16 // of the records
+	flags     uint16
+	counts    [headerSize - answerSection]byte
+	addresses addressRun
+	cells     uint8 // number of answerCells
 
-	row                                        steering.Row
-	rowByAddress, chose, manual, stale, scoped bool
+	row                                                 steering.Row
+	rowByAddress, chose, manual, stale, scoped, counted bool
 }
 
-const preparedHead = int(unsafe.Sizeof(preparedAnswer{}))
+const (
+	preparedHead = int(unsafe.Sizeof(preparedAnswer{}))
+	cellsSize    = int(unsafe.Sizeof(answerCells{}))
+)
+
+// addressRun says where the A or AAAA records are among the records of an answer. The ID of a query rotates them.
+type addressRun struct {
+	from, count uint16
+	size        uint8 // of each record
+}
+
+// addressRunOf finds the addresses in an answer section with n records. A chain of CNAMEs has at most one such RRset.
+func addressRunOf(records []byte, n uint16) (run addressRun) {
+	const typeToLength = 8 // octets of type, class and TTL
+
+	for at := 0; n > 0; n-- {
+		head := skipName(records, at, true)
+		end := head + typeToLength + 2 + int(get16(records, head+typeToLength))
+
+		if rrtype := get16(records, head); rrtype == typeA || rrtype == typeAAAA {
+			if run.count == 0 {
+				run.from, run.size = uint16(at), uint8(end-at)
+			}
+			run.count++
+		}
+		at = end
+	}
+	return run
+}
+
+// appendRotated appends the records of the answer to a query with an ID. records are those for the ID 0.
+func (run addressRun) appendRotated(out, records []byte, id uint16) []byte {
+	if run.count <= 1 {
+		return append(out, records...)
+	}
+
+	from, size := int(run.from), int(run.size)
+	first, end := from+int(id%run.count)*size, from+int(run.count)*size
+	out = append(append(out, records[:from]...), records[first:end]...)
+	return append(append(out, records[from:first]...), records[end:]...)
+}
 
 // respond has the same result as a.respond. t may be nil.
 func (t *answerTable) respond(a *responder, epoch uint64) (rcode int) {
@@ -142,7 +182,7 @@ func (t *answerTable) respondFromTable(a *responder, epoch uint64) (rcode int) {
 }
 
 func (t *answerTable) isFull() bool {
-	return t.keys >= maxTableKeys || cap(t.octets)-len(t.octets) < 2*maxUDP
+	return t.keys >= maxTableKeys || cap(t.octets)-len(t.octets) < 3*maxUDP // prepare needs room for two answers, and more
 }
 
 // The bits in the last octet of a question's key.
@@ -189,44 +229,51 @@ func (t *answerTable) find(key []byte) (slot *tableSlot, tag tableSlot, state in
 //	is steered during a ramp or a partial drain                      unprepared
 //	depends on the region, which is not given                        perRegion
 //	is an error, or is truncated                                     unprepared
-//	needs more than one counter of the Tally, or of Given            unprepared
-//	changes with the ID (rotation) or the case of letters (DNAME)    unprepared
+//	has several choices, or more than maxCells colos or targets      unprepared
+//	changes with the case of letters (DNAME)                         unprepared
+//	rotates other records than the addresses of its answer section   unprepared
 //	otherwise                                                        its offset
 func (t *answerTable) prepare(a *responder, key []byte, region *steering.Region) (state int) {
 	var b responder
 	records, ok := t.makeAhead(&b, a, region, 0)
 
-	switch c := &t.clients; {
+	c := &t.clients
+	cells := max(c.tallies, c.targets)
+	switch {
 	case c.differ, c.needs&^ByRegion != 0:
 		return unprepared
 	case c.needs != 0 && a.view.Verdicts.Sliced():
 		return unprepared
-	case c.needs != 0 && region == nil:
+	case c.regional && region == nil:
 		return perRegion
 	case !ok:
 		return unprepared
-	case c.choices > 1, c.targets > 1, c.choices == 1 && c.tally == tallyCell{}:
+	case c.choices > 1, cells > maxCells:
 		return unprepared
 	}
 
 	at := len(t.octets)
-	*t.answerAt(at) = preparedAnswer{
+	answer := t.answerAt(at)
+	*answer = preparedAnswer{
 		size:         uint16(len(records)),
 		flags:        b.reply.flags & flagAA,
 		counts:       [len(preparedAnswer{}.counts)]byte(b.reply.out[answerSection:]),
-		tally:        t.clients.tally,
-		given:        t.clients.given,
+		addresses:    addressRunOf(records, get16(b.reply.out, int(answerSection))),
+		cells:        uint8(cells),
 		row:          b.row,
 		rowByAddress: b.rowByAddress,
 		chose:        b.chose,
 		manual:       b.manual,
 		stale:        b.stale,
 		scoped:       b.scope != 0,
+		counted:      c.choices > 0,
 	}
-	grown := append(append(t.octets[:at+preparedHead], key...), records...)
+	copy(t.cellsAt(at), c.cells[:])
+	grown := append(append(t.octets[:t.keyAt(at)], key...), records...)
 
-	// A second answer, to a query with another ID and letter case, shows whether these matter.
-	if again, _ := t.makeAhead(&b, a, region, 1); !bytes.Equal(again, grown[len(grown)-len(records):]) {
+	// A second answer, to a query with another ID and letter case, shows whether copyAnswer can make it from the first.
+	rotated := answer.addresses.appendRotated(grown[len(grown):], grown[len(grown)-len(records):], 1)
+	if again, _ := t.makeAhead(&b, a, region, 1); !bytes.Equal(again, rotated) {
 		return unprepared
 	}
 	t.octets = grown[:(len(grown)+3)&^3] // aligns the next answer
@@ -256,16 +303,27 @@ func (t *answerTable) answerAt(at int) *preparedAnswer {
 	return (*preparedAnswer)(unsafe.Pointer(&t.octets[:at+preparedHead][at]))
 }
 
+// cellsAt returns the cells of the answer at an offset.
+func (t *answerTable) cellsAt(at int) []answerCells {
+	return unsafe.Slice((*answerCells)(unsafe.Pointer(&t.space[at+preparedHead])), t.answerAt(at).cells)
+}
+
+// keyAt returns the offset of the key of the answer at an offset.
+func (t *answerTable) keyAt(at int) int {
+	return at + preparedHead + int(t.answerAt(at).cells)*cellsSize
+}
+
 // copyAnswer puts the answer at an offset into a, and counts it. It returns false if the answer is that of another key,
-// or does not fit. depth is the length of the client's prefix in the client map.
+// or does not fit. region is that of the key, or nil. depth is the length of the client's prefix in the client map.
 func (t *answerTable) copyAnswer(a *responder, at int, key []byte, region *steering.Region, depth int) bool {
 	answer, r := t.answerAt(at), &a.reply
-	records, ok := bytes.CutPrefix(t.octets[at+preparedHead:], key)
+	records, ok := bytes.CutPrefix(t.octets[t.keyAt(at):], key)
 	if !ok || len(r.out)+int(answer.size) > r.limit {
 		return false
 	}
 
-	r.out, r.flags = append(r.out, records[:answer.size]...), r.flags|answer.flags
+	r.out = answer.addresses.appendRotated(r.out, records[:answer.size], a.query.id)
+	r.flags |= answer.flags
 	copy(r.out[answerSection:], answer.counts[:])
 	a.row, a.rowByAddress, a.stale = answer.row, answer.rowByAddress, answer.stale
 	a.chose, a.manual = answer.chose, answer.manual
@@ -273,10 +331,22 @@ func (t *answerTable) copyAnswer(a *responder, at int, key []byte, region *steer
 	if answer.scoped {
 		a.narrowScope(a.clientAddr(), depth)
 	}
-	if answer.tally != (tallyCell{}) {
-		a.view.Tally.count(answer.tally, 1)
-		a.view.Given.count(answer.given, 1)
-		a.view.Asked.add(region, 1)
+	if answer.counted {
+		a.countCopy(t.cellsAt(at), region)
 	}
 	return true
+}
+
+// countCopy counts a steered answer that was copied. region is that of the client, or nil if it is not looked up yet.
+func (a *responder) countCopy(cells []answerCells, region *steering.Region) {
+	view := a.view
+	for _, c := range cells {
+		view.Tally.count(c.tally, 1)
+		view.Given.count(c.given, 1)
+	}
+
+	if view.Asked != nil && region == nil {
+		region, _ = view.Map.Lookup(a.clientAddr())
+	}
+	view.Asked.add(region, 1)
 }

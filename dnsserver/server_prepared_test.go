@@ -192,6 +192,13 @@ func TestPreparedIsTheReference(t *testing.T) {
 		judged("servers: "+state, w, w.serverFacts(t, state))
 	}
 
+	for _, policy := range []string{"policy=all", "policy=nearest; count=2", "policy=all; empty=closed", "policy=nearest"} {
+		w = worldOfServers(t, "check=tcp://:80; "+policy, "A4 B4 A6 B6")
+		for _, state := range []string{"", "A4", "A4 B4"} {
+			judged(policy+": "+state, w, w.serverFacts(t, state))
+		}
+	}
+
 	t.Setenv("GODEBUG", "randseednop=0")
 	w, s.seeded = worldWithPrivate(t), true
 	w.view.Zones = zones.NewSet(w.view.Zones.Zone(zones.HostName("example.net")), w.view.Zones.Zone(zones.HostName("corp.example.net")))
@@ -207,7 +214,7 @@ func TestPreparedAnswersAreUsed(t *testing.T) {
 	s.publish(w.server.View())
 
 	for _, name := range []string{"mail.example.com.", "all.steer.example.", "failover.steer.example."} {
-		query, copied := pack(t, 7, name, "A"), name != "all.steer.example."
+		query := pack(t, 7, name, "A")
 		for range 4 {
 			s.compare("", query, client)
 		}
@@ -216,10 +223,27 @@ func TestPreparedAnswersAreUsed(t *testing.T) {
 
 		want, last := s.computing.Answer(query, client, UDP, s.want), len(s.prepared.octets)-4
 		s.prepared.octets[last] ^= 1
-		if got := s.answerPrepared(query, client); bytes.Equal(got, want) == copied {
-			t.Errorf("%s: copied: %t, want %t", name, !copied, copied)
+		if got := s.answerPrepared(query, client); bytes.Equal(got, want) {
+			t.Errorf("%s: the answer was computed again", name)
 		}
 		s.prepared.octets[last] ^= 1
+	}
+}
+
+// An answer that is the same in all regions takes one place in the table, however many regions ask.
+func TestPreparedAnswerServesAllRegions(t *testing.T) {
+	s, w := newTwoServers(t), newWorld(t)
+	s.publish(w.server.View())
+
+	for name, want := range map[string]int{"all.steer.example.": 1, "failover.steer.example.": 1, "www.example.com.": 3} {
+		before := s.prepared.keys
+		for id := range uint16(12) {
+			client := netip.MustParseAddr([]string{"133.11.0.1", "81.2.69.1"}[id%2])
+			s.compare(name, pack(t, id, name, "A"), client)
+		}
+		if got := s.prepared.keys - before; got != want {
+			t.Errorf("%s has %d keys, want %d", name, got, want)
+		}
 	}
 }
 

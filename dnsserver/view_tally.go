@@ -24,54 +24,58 @@ func NewTally(n *steering.Network) *Tally {
 	return &Tally{network: n, counts: make([][steering.Rows]atomic.Uint64, len(n.Colos())+1)}
 }
 
-// add counts the answer rs n times. The answer counts for each colo that has an address in it. If there is no such
-// colo, the answer counts for the chosen colo. If the answer can have only one counter, add returns it.
-func (t *Tally) add(rs *outRRset, n uint64) tallyCell {
-	c := &rs.choice
-	if c.Row == steering.RowClosed && c.OnlyIPv4 { // the client uses IPv4, and its A query is counted
-		return tallyCell{}
-	}
-	if c.Spare {
-		t.addWithSpare(rs, n)
-		return tallyCell{}
-	}
-	if rs.set.Reach().ByAddress() {
-		return t.count(tallyCell{t.firstColo(rs), c.Row}, n)
-	}
-
-	if chosen := t.count(tallyCell{c.Colo, c.Row}, n); !c.All {
-		return chosen
-	}
-
-	last := c.Colo
-	for _, run := range rs.set.Reach().Runs() {
-		if run.Colo != last && run.Colo != c.Colo && c.Gives(&run, rs.verdicts) {
-			last = run.Colo
-			t.count(tallyCell{last, c.Row}, n)
-		}
-	}
-	return tallyCell{}
-}
-
 // tallyCell names a counter of a Tally. The zero value names none.
 type tallyCell struct {
 	colo steering.ColoIndex
 	row  steering.Row
 }
 
-func (t *Tally) count(cell tallyCell, n uint64) tallyCell {
-	t.counts[cell.colo][cell.row-1].Add(n)
-	return cell
+func (t *Tally) count(cell tallyCell, n uint64) {
+	if cell != (tallyCell{}) {
+		t.counts[cell.colo][cell.row-1].Add(n)
+	}
 }
 
-// addWithSpare is the part of add for a policy with spare=. Such an answer counts for the one or two colos whose
-// addresses it contains.
-func (t *Tally) addWithSpare(rs *outRRset, n uint64) {
+// eachCell calls visit with the counters of the answer rs. The answer counts for each colo that has an address in it.
+// If there is no such colo, the answer counts for the chosen colo.
+func (t *Tally) eachCell(rs *outRRset, visit func(tallyCell)) {
+	c := &rs.choice
+	switch {
+	case c.Row == steering.RowClosed && c.OnlyIPv4: // the client uses IPv4, and its A query is counted
+	case c.Spare:
+		t.eachCellWithSpare(rs, visit)
+	case rs.set.Reach().ByAddress():
+		visit(tallyCell{t.firstColo(rs), c.Row})
+	case c.All:
+		eachCellOfAll(rs, visit)
+	default:
+		visit(tallyCell{c.Colo, c.Row})
+	}
+}
+
+// eachCellOfAll is the part of eachCell for an answer that may have addresses of several colos.
+func eachCellOfAll(rs *outRRset, visit func(tallyCell)) {
+	c := &rs.choice
+	visit(tallyCell{c.Colo, c.Row})
+
+	last := c.Colo
+	for _, run := range rs.set.Reach().Runs() {
+		isCounted := run.Colo == last || run.Colo == c.Colo
+		if !isCounted && c.Gives(&run, rs.verdicts) {
+			last = run.Colo
+			visit(tallyCell{last, c.Row})
+		}
+	}
+}
+
+// eachCellWithSpare is the part of eachCell for a policy with spare=. Such an answer counts for the one or two colos
+// whose addresses it contains.
+func (t *Tally) eachCellWithSpare(rs *outRRset, visit func(tallyCell)) {
 	last := -1
 	for _, run := range rs.set.Reach().Runs() {
 		if rs.choice.Gives(&run, rs.verdicts) && int(t.network.ColoOf(run.Uplink)) != last {
 			last = int(t.network.ColoOf(run.Uplink))
-			t.counts[last][rs.choice.Row-1].Add(n)
+			visit(tallyCell{steering.ColoIndex(last), rs.choice.Row})
 		}
 	}
 }
