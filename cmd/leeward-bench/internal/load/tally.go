@@ -21,7 +21,7 @@ type Tally struct {
 	Took    time.Duration // from the first query to the last response
 
 	Latencies *figure.Latencies // set only by Paced
-	Paused    time.Duration     // how long the generator was not scheduled; set only by Paced
+	Paused    time.Duration     // how long the generator or the server's processor stopped; set only by Paced
 	Delivered int               // queries that reached the server's sockets; set only by Paced, over a wire
 
 	kinds map[string]int // wrong responses by description

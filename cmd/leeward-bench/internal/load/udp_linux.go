@@ -20,6 +20,8 @@ type Options struct {
 	For    time.Duration
 	CPU    int
 	Wire   *wire.Wire // to the server; nil: loopback
+
+	ServerCPU int // the server's first processor; only Paced needs it
 }
 
 // patience is the time after which a query without a response counts as lost.
@@ -187,13 +189,18 @@ func (f *flood) sweep(refill bool) error {
 
 // Paced sends UDP queries at a fixed rate, even if the server is slow. It measures latencies from the time at which a query was due, so
 // that they include the delay by a server that hangs. If the generator itself gets no processor time for a while, it postpones all
-// later queries, instead of sending the delayed ones at once.
+// later queries, instead of sending the delayed ones at once. It does the same while the server's processor is stopped.
 func Paced(ctx context.Context, opts Options, rate int) (Tally, error) {
 	p := paced{set: opts.Set, in: newBatch(), out: newBatch()}
 	p.tally.Latencies = new(figure.Latencies)
 	before, err := opts.Wire.Delivered()
 	if err != nil {
 		return p.tally, err
+	}
+
+	if pulse, stop, err := startPulse(opts.ServerCPU); err == nil { // without the rights, the load never waits
+		p.pulse = pulse
+		defer stop()
 	}
 	if err := opts.run(func() error { return p.run(ctx, opts, rate) }); err != nil {
 		return p.tally, err
@@ -211,6 +218,8 @@ const (
 type paced struct {
 	tally   Tally
 	start   time.Time // when the first query was due, plus all pauses
+	pulse   *pulse
+	stopped time.Time // when the server's processor was last seen stopped
 	set     query.Set
 	in, out *batch
 	paths   [paths]path
@@ -267,9 +276,15 @@ func newPath(fd int) path {
 }
 
 // isDue reports whether a query is due now. If the query is very late, because the load generator was paused, isDue postpones this
-// query and all later ones.
+// query and all later ones. No query is due while the server's processor is stopped.
 func (p *paced) isDue(due time.Time) bool {
-	late := time.Since(due)
+	now := time.Now()
+	if p.pulse.isLate(now) {
+		p.stopped = now
+		return false
+	}
+
+	late := now.Sub(due)
 	if late > pause {
 		p.tally.Paused += late
 		p.start = p.start.Add(late)
@@ -310,7 +325,9 @@ func (p *paced) receive(path *path) error {
 			at = time.Now()
 		}
 		// The timestamp is from the wall clock. Round(0) removes the monotonic clock, which Sub would otherwise use.
-		p.tally.Latencies.Add(at.Sub(due.Round(0)))
+		if due.After(p.stopped) { // otherwise the query has waited for the hypervisor
+			p.tally.Latencies.Add(at.Sub(due.Round(0)))
+		}
 		p.tally.count(&p.set[path.queryIndexes[id]], packet)
 		path.dueTimes[id] = time.Time{}
 		p.waiting--
