@@ -3,20 +3,22 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/internal/tool"
+	"leeward/cmd/leeward-bench/internal/limits"
 )
 
 func main() { os.Exit(tool.Run(rootCommand(), os.Args[1:], os.Stdout, os.Stderr)) }
 
 // settings are the flags.
 type settings struct {
-	rounds     int
-	seconds    float64
+	rounds     int     // 0: as each benchmark prefers
+	seconds    float64 // the same
 	only       []string
 	peers      []string
 	leeward    string
@@ -35,15 +37,17 @@ func rootCommand() *cobra.Command {
 		Short: "Compare Leeward with other authoritative servers",
 		Long: `Run all benchmarks, or those that are named. In each, all servers serve the same zones and get the same queries. They take
 turns: each has one processor for itself, and another processor sends the queries. The speed of a shared host varies, but
-the ratio of two servers in the same round hardly does. So most limits apply to this ratio. Servers that are not
-installed are skipped.
+the ratio of two servers in the same round hardly does. Servers that are not installed are skipped.
+
+Important ratios have a goal and a limit. The goal is what Leeward wants to reach. The limit is the ratio of release
+` + limits.Baseline + ` plus the noise of the default rounds, so a ratio above it means that Leeward has become slower.
 
 This needs Linux and two idle processors. If they are not idle, use nice -n -10: other programs on these processors cause
 latency and lost queries. All addresses are on loopback or, for the benchmark xdp, which needs root, in network namespaces. So
 nothing leaves the host.
 
-Exit codes: 0 all benchmarks ran, even if limits were exceeded; 1 a server lost or refused queries, or answered wrongly;
-2 wrong usage, or this host cannot run it.`,
+Exit codes: 0 no limit was exceeded, even if goals were missed; 1 a limit was exceeded, or a server lost or refused
+queries, or answered wrongly; 2 wrong usage, or this host cannot run it.`,
 		Example: `  leeward-bench --list
   leeward-bench
   leeward-bench static steered --rounds 3 --seconds 1
@@ -55,12 +59,17 @@ Exit codes: 0 all benchmarks ran, even if limits were exceeded; 1 a server lost 
 			if set.list {
 				return listBenchmarks(cmd.OutOrStdout())
 			}
+			noRounds := cmd.Flags().Changed("rounds") && set.rounds < 1
+			noTime := cmd.Flags().Changed("seconds") && set.seconds <= 0
+			if noRounds || noTime {
+				return errors.New("--rounds and --seconds must be positive")
+			}
 			return runBenchmarks(cmd.Context(), set, append(set.only, names...), cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	flags := root.Flags()
-	flags.IntVar(&set.rounds, "rounds", 5, "number of measurements of each server")
-	flags.Float64Var(&set.seconds, "seconds", 3, "duration of each measurement in seconds")
+	flags.IntVar(&set.rounds, "rounds", 0, "number of measurements of each server (default: by benchmark)")
+	flags.Float64Var(&set.seconds, "seconds", 0, "duration of each measurement in seconds (default: by benchmark)")
 	flags.StringSliceVar(&set.only, "only", nil, "benchmarks to run, like the arguments")
 	flags.StringSliceVar(&set.peers, "peers", []string{"nsd", "knot", "gdnsd"}, "servers to compare with: nsd, knot, gdnsd, bind, pdns")
 	flags.StringVar(&set.leeward, "leeward", "", "`FILE` to test (default: built from this module)")

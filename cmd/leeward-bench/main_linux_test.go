@@ -1,6 +1,9 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"io"
 	"os/exec"
 	"regexp"
 	"runtime"
@@ -9,6 +12,10 @@ import (
 	"testing"
 
 	"leeward/cmd/internal/tool"
+	"leeward/cmd/leeward-bench/internal/benchmark"
+	"leeward/cmd/leeward-bench/internal/figure"
+	"leeward/cmd/leeward-bench/internal/limits"
+	"leeward/cmd/leeward-bench/internal/peer"
 	"leeward/cmd/leeward-bench/internal/wire"
 	"leeward/dnsserver/interop/testenv"
 )
@@ -31,8 +38,8 @@ func TestSmoke(t *testing.T) {
 	if code := tool.Run(rootCommand(), args, &stdout, &stderr); code != tool.ExitDone {
 		t.Fatalf("exit code %d\n%s\n%s", code, stdout.String(), stderr.String())
 	}
-	figure := regexp.MustCompile(`(?m)^\| leeward +\| +[0-9.]+ \|`)
-	if n := len(figure.FindAllString(stdout.String(), -1)); n != 7 {
+	result := regexp.MustCompile(`(?m)^\| leeward +\| +[0-9.]+ \|`)
+	if n := len(result.FindAllString(stdout.String(), -1)); n != 7 {
 		t.Errorf("%d benchmarks have a result for leeward, want 7:\n%s", n, stdout.String())
 	}
 	if !regexp.MustCompile(`(?m)^\| fallback +\| +[0-9.]+ \| +[0-9.]+ \|`).MatchString(stdout.String()) {
@@ -45,8 +52,8 @@ func TestSmoke(t *testing.T) {
 		t.Errorf("a result for TLS is missing:\n%s", stdout.String())
 	}
 	for _, note := range []string{
-		`The limit of 1.10 was not checked: there is no result for gdnsd\.`,
-		`(?s)## names.*not checked: there is no result for knot.*no result for gdnsd.*## edit`,
+		`(?m)^\| time ÷ gdnsd +\| +1.10 \| not checked \|`,
+		`Limits: 0 kept, 0 exceeded, [1-9][0-9]* not checked`,
 		`--small uses a hundredth of the data`,
 	} {
 		if !regexp.MustCompile(note).MatchString(stdout.String()) {
@@ -105,6 +112,47 @@ func TestAddresses(t *testing.T) {
 	code := tool.Run(rootCommand(), []string{"--seconds", "0.5", "--small", "addresses"}, &out, &out)
 	if code != tool.ExitDone || !strings.Contains(out.String(), "One of 200 addresses") {
 		t.Errorf("exit code %d\n%s", code, out.String())
+	}
+}
+
+// A missed goal is only reported. An exceeded limit and lost queries make the command fail.
+func TestLimitsDecideTheExitCode(t *testing.T) {
+	targets := []limits.Target{{Benchmark: "one", Figure: "time", Goal: 1.05, Released: 1.2, Noise: 0.1}}
+	for _, row := range []struct {
+		name   string
+		rounds []float64
+		bad    []string
+		small  bool
+		fails  bool
+		says   string
+	}{
+		{name: "goal met", rounds: []float64{1}, says: "1 kept, 0 exceeded, 0 not checked. Goals: 1 met, 0 missed"},
+		{name: "as released", rounds: []float64{1.25}, says: "1 kept, 0 exceeded, 0 not checked. Goals: 0 met, 1 missed"},
+		{name: "one slow round", rounds: []float64{1.2, 9, 1.2}, says: "1 kept"},
+		{name: "slower", rounds: []float64{1.35}, fails: true, says: "one, time is 1.35, and the limit is 1.30"},
+		{name: "no peer", says: "0 kept, 0 exceeded, 1 not checked. Goals: 0 met, 0 missed"},
+		{name: "small data", rounds: []float64{1.35}, small: true, says: "0 kept, 0 exceeded, 1 not checked"},
+		{name: "lost queries", rounds: []float64{1}, bad: []string{"5 lost"}, fails: true, says: "one: 5 lost"},
+	} {
+		run := func(context.Context, *benchmark.Bench) (benchmark.Result, error) {
+			return benchmark.Result{Figures: map[string]figure.Spread{"time": figure.Of(row.rounds)}, Bad: row.bad}, nil
+		}
+		bench := &benchmark.Bench{Leeward: peer.Leeward(""), Small: row.small, Progress: io.Discard}
+
+		var out strings.Builder
+		err := measure(t.Context(), bench, []benchmark.Benchmark{{Name: "one", Run: run}}, targets, &out)
+		if errors.Is(err, tool.ErrBad) != row.fails || !strings.Contains(out.String(), row.says) {
+			t.Errorf("%s: error %v, want %q in:\n%s", row.name, err, row.says, out.String())
+		}
+	}
+}
+
+// A target of a benchmark that does not exist would never be checked.
+func TestTargetsHaveBenchmarks(t *testing.T) {
+	for _, target := range limits.Targets() {
+		if _, err := benchmarksOf([]string{target.Benchmark}); err != nil {
+			t.Error(err)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 
 	"leeward/cmd/internal/tool"
 	"leeward/cmd/leeward-bench/internal/benchmark"
+	"leeward/cmd/leeward-bench/internal/limits"
 	"leeward/cmd/leeward-bench/internal/peer"
 	"leeward/cmd/leeward-bench/internal/table"
 )
@@ -35,9 +37,6 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 	benchmarks, err := benchmarksOf(names)
 	if err != nil {
 		return err
-	}
-	if set.rounds < 1 || set.seconds <= 0 {
-		return errors.New("--rounds and --seconds must be positive")
 	}
 	peers, err := peersOf(set.peers, stderr)
 	if err != nil {
@@ -62,37 +61,65 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 			return err
 		}
 	}
-	bench := &benchmark.Bench{Rounds: set.rounds, Duration: set.duration(), Peers: peers, Leeward: peer.Leeward(set.leeward),
+	bench := &benchmark.Bench{Pace: benchmark.Pace{Rounds: set.rounds, Duration: set.duration()},
+		Peers: peers, Leeward: peer.Leeward(set.leeward),
 		ServerCPUs: set.serverCPUs, LoadCPU: set.loadCPU, Database: set.database, Small: set.small, Dir: dir, Progress: stderr}
-	err = measure(ctx, bench, benchmarks, stdout)
+	err = measure(ctx, bench, benchmarks, limits.Targets(), stdout)
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
 	return err
 }
 
-// measure runs benchmarks and prints their results. It returns tool.ErrBad if a server lost queries or answered wrongly.
-func measure(ctx context.Context, bench *benchmark.Bench, benchmarks []benchmark.Benchmark, out io.Writer) error {
-	bad := false
+// measure runs benchmarks and prints their results. It returns tool.ErrBad if a server lost queries or answered wrongly,
+// or if a figure exceeds its limit.
+func measure(
+	ctx context.Context, bench *benchmark.Bench, benchmarks []benchmark.Benchmark, targets []limits.Target, out io.Writer,
+) error {
+	var all limits.Checks
+	var bad []string
+	asked := bench.Pace
 	for _, r := range benchmarks {
 		fmt.Fprintf(bench.Progress, "%s: %s\n", r.Name, r.About)
+		bench.Rounds, bench.Duration = cmp.Or(asked.Rounds, r.Pace.Rounds), cmp.Or(asked.Duration, r.Pace.Duration)
 		result, err := r.Run(ctx, bench)
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.Name, err)
 		}
-		fmt.Fprintf(out, "## %s: %s\n\n", r.Name, r.About)
-		result.Table.Print(out)
-		for _, note := range result.Notes {
-			fmt.Fprintf(out, "\n%s\n", note)
+		if bench.Small {
+			result.Figures = nil
 		}
-		fmt.Fprintln(out)
-		bad = bad || len(result.Bad) > 0
+
+		checks := limits.Compare(targets, r.Name, result.Figures)
+		fmt.Fprintf(out, "## %s: %s\n\nRounds: %d of %v.\n\n", r.Name, r.About, bench.Rounds, bench.Duration)
+		printResult(out, result, checks)
+
+		all = append(all, checks...)
+		for _, problem := range result.Bad {
+			bad = append(bad, r.Name+": "+problem)
+		}
 	}
+
 	printMachine(out, bench)
-	if bad {
+	fmt.Fprintf(out, "\n%s\n", strings.Join(slices.Concat(bad, all.Summary()), "\n"))
+	if len(bad) > 0 || slices.ContainsFunc(all, limits.Check.ExceedsLimit) {
 		return tool.ErrBad
 	}
 	return nil
+}
+
+func printResult(out io.Writer, result benchmark.Result, checks limits.Checks) {
+	result.Table.Print(out)
+	for _, note := range result.Notes {
+		fmt.Fprintf(out, "\n%s\n", note)
+	}
+	fmt.Fprintln(out)
+
+	if len(checks) > 0 {
+		t := checks.Table()
+		t.Print(out)
+		fmt.Fprintln(out)
+	}
 }
 
 func benchmarksOf(names []string) ([]benchmark.Benchmark, error) {
@@ -151,11 +178,10 @@ func printMachine(out io.Writer, bench *benchmark.Bench) {
 	for _, p := range bench.Peers {
 		t.Add(p.Name, p.Version())
 	}
-	t.Add("rounds", fmt.Sprintf("%d of %v", bench.Rounds, bench.Duration))
 	t.Print(out)
 
 	if bench.Small {
-		fmt.Fprintln(out, "\n--small uses a hundredth of the data. The headings and limits are for a full run.")
+		fmt.Fprintln(out, "\n--small uses a hundredth of the data. The headings are for a full run, and no limit is checked.")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/cmd/leeward-bench/internal/figure"
 	"leeward/cmd/leeward-bench/internal/load"
 	"leeward/cmd/leeward-bench/internal/peer"
 	"leeward/cmd/leeward-bench/internal/table"
@@ -17,8 +18,7 @@ import (
 
 // Bench contains the settings of all benchmarks.
 type Bench struct {
-	Rounds     int
-	Duration   time.Duration // how long each measurement takes
+	Pace
 	Peers      []*peer.Program
 	Leeward    *peer.Program
 	ServerCPUs []int  // processors that the servers use
@@ -35,14 +35,46 @@ type Bench struct {
 type Benchmark struct {
 	Name  string
 	About string
+	Pace  Pace // the default, with which its limits were measured
 	Run   func(ctx context.Context, b *Bench) (Result, error)
+}
+
+// Pace says how often and how long a benchmark measures each server.
+type Pace struct {
+	Rounds   int
+	Duration time.Duration // of each measurement
 }
 
 // Result is the result of a benchmark.
 type Result struct {
-	Table table.Table
-	Notes []string
-	Bad   []string // servers that lost or refused queries, or answered wrongly
+	Table   table.Table
+	Figures map[string]figure.Spread // by name; package limits has a goal and a limit for some of them
+	Notes   []string
+	Bad     []string // servers that lost or refused queries, or answered wrongly
+}
+
+// addFigure adds a figure, and returns it as a cell for the table.
+func (r *Result) addFigure(name string, value figure.Spread) string {
+	if r.Figures == nil {
+		r.Figures = map[string]figure.Spread{}
+	}
+	r.Figures[name] = value
+	return value.Text(2)
+}
+
+// addRatio adds the figure "what ÷ c", the ratio of the first contender's values to those of c. It returns the cell
+// for the table, which is empty for the first contender itself.
+func (r *Result) addRatio(what string, first, c *contender, of measure) string {
+	if c == first {
+		return ""
+	}
+	return r.addFigure(what+" ÷ "+c.label, figure.Ratios(first.values(of), c.values(of)))
+}
+
+// addProblems adds the reasons why contenders have no result.
+func (r *Result) addProblems(contenders []*contender) {
+	bad := problems(contenders)
+	r.Bad, r.Notes = append(r.Bad, bad...), append(r.Notes, bad...)
 }
 
 // newDir returns the path of a new directory. The first zone file or server creates it.
@@ -79,7 +111,6 @@ func (b *Bench) stopServer(server *peer.Server) {
 
 // All returns the benchmarks in the order in which they run.
 func All() []Benchmark {
-	three := []string{"gdnsd", "nsd", "knot"}
 	plain := func(dir string, b *Bench) (workload.Workload, error) { return workload.Static(dir, b.size(names)) }
 	zipf := func(dir string, b *Bench) (workload.Workload, error) { return workload.Zipf(dir, b.size(100_000)) }
 	one := func(dir string, b *Bench) (workload.Workload, error) {
@@ -90,43 +121,49 @@ func All() []Benchmark {
 	nxdomain := func(dir string, b *Bench) (workload.Workload, error) { return workload.NoNames(dir, b.size(names)) }
 	referral := func(dir string, b *Bench) (workload.Workload, error) { return workload.Referrals(dir, b.size(names)) }
 	large := func(dir string, b *Bench) (workload.Workload, error) { return workload.Large(dir, b.size(1000)) }
-	costs := func(name, about string, k cost) Benchmark { return Benchmark{name, about, k.run} }
+
+	// Many short rounds give the best ratios, because the speed of a shared host changes within seconds.
+	short, long := Pace{21, 250 * time.Millisecond}, Pace{7, 500 * time.Millisecond}
+	few, once := Pace{3, 2 * time.Second}, Pace{1, 3 * time.Second}
+	inGo := Pace{5, 100 * time.Millisecond}
+
 	return []Benchmark{
-		costs("static", "A records of 10,000 names, over UDP", cost{workload: plain, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
-		costs("zipf", "100,000 names, of which a few are frequent",
-			cost{workload: zipf, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
-		costs("one-name", "the same name in each query",
-			cost{workload: one, peers: three, limit: limit{[]string{"gdnsd"}, 1.10}, with: load.Flood}),
-		{"steered", "10,000 names, steered by client address", steeredBenchmark{}.run},
-		{"steered-ecs", "the same, steered by the client subnet in each query", steeredBenchmark{subnets: true}.run},
-		{"policies", "the same with each policy, compared with the nearest colo", policies},
-		costs("nxdomain", "random names that do not exist", cost{workload: nxdomain, peers: three, limit: limit{three, 1.12}, with: load.Flood}),
-		costs("referral", "10,000 delegations with glue", cost{workload: referral, peers: three, limit: limit{three, 1.15}, with: load.Flood}),
-		costs("large", "answers of nearly 1232 octets", cost{workload: large, peers: three, limit: limit{three, 1.00}, with: load.Flood}),
-		costs("tcp-once", "one query per TCP connection", cost{workload: plain, peers: three, limit: limit{three, 1.25}, with: load.Once}),
-		costs("tcp-pipelined", "many open queries on each of a few TCP connections", cost{workload: plain, peers: three, limit: limit{three, 0.15}, with: load.Streams}),
-		{"tls", "queries and handshakes over TLS, and UDP during a flood of handshakes", overTLS},
-		{"do", "signed answers, to queries with the DO bit", compareSigned},
-		{"signing", "the same, signed by Leeward itself", signingStatic},
-		{"signing-steered", "the same, steered by client address", signingSteered},
-		{"attack", "users of 50 resolvers, which also send twice as many random names as the server can answer", attack},
-		{"crowd", "one query per TCP connection, while another network keeps 10,000 slow connections", crowd},
-		{"half-idle", "processor time and latency at 20,000 queries per second", halfIdle},
-		{"xdp", "processor time over virtual network cards, with answers in the kernel", inKernel},
-		{"probes", "processor time of a TCP probe, with 4,000 addresses", probes},
-		{"addresses", "three nodes that check 1,000 to 100,000 addresses", manyAddresses},
-		{"tail", "latency at 30,000 queries per second, also while a zone changes and verdicts flap", measureTail},
-		{"names", "start with one zone of 1,000,000 names", millionNames},
-		{"edit", "one edited record in the file of a zone with 3,000,000 records", editLargeZone},
-		{"zones", "start with 100,000 zones", manyZones},
-		{"growth", "processor time of check, start, transfer and reload with 100, 1,000 and 10,000 zones", growth},
-		{"database", "start with and without a city database of 3.7 million networks", database},
-		{"answer", "BenchmarkAnswer: one answer, without a socket", goBenchmark{pkg: "leeward/dnsserver", name: "BenchmarkAnswer", limits: answerLimits, ratios: policyRatios}.run},
-		{"limit", "BenchmarkRateLimiter: the rate limit for one query", goBenchmark{pkg: "leeward/dnsserver", name: "BenchmarkRateLimiter",
-			limits: map[string]float64{"below": 100}}.run},
-		{"reload", "BenchmarkServe: a zone of 100,000 names, from parsed to served", goBenchmark{pkg: "leeward/zones", name: "BenchmarkServe",
-			limits: map[string]float64{"anew": 50e6, "next": 50e6}}.run},
-		{"verdict", "BenchmarkVerdictToAnswer: from a changed verdict to a changed answer", goBenchmark{pkg: "leeward/cmd/leeward/internal/node/daemon",
-			name: "BenchmarkVerdictToAnswer", limits: map[string]float64{"1_zones": 1e6, "10000_zones": 1e6}}.run},
+		{"static", "A records of 10,000 names, over UDP", short, cost{plain, load.Flood}.run},
+		{"zipf", "100,000 names, of which a few are frequent", short, cost{zipf, load.Flood}.run},
+		{"one-name", "the same name in each query", short, cost{one, load.Flood}.run},
+		{"steered", "10,000 names, steered by client address", short, steeredBenchmark{}.run},
+		{"steered-ecs", "the same, steered by the client subnet in each query", short,
+			steeredBenchmark{subnets: true}.run},
+		{"policies", "the same with each policy, compared with the nearest colo and with gdnsd", short, policies},
+		{"nxdomain", "random names that do not exist", short, cost{nxdomain, load.Flood}.run},
+		{"referral", "10,000 delegations with glue", short, cost{referral, load.Flood}.run},
+		{"large", "answers of nearly 1232 octets", short, cost{large, load.Flood}.run},
+		{"tcp-once", "one query per TCP connection", short, cost{plain, load.Once}.run},
+		{"tcp-pipelined", "many open queries on each of a few TCP connections", short, cost{plain, load.Streams}.run},
+		{"tls", "queries and handshakes over TLS, and UDP during a flood of handshakes", long, overTLS},
+		{"do", "signed answers, to queries with the DO bit", short, compareSigned},
+		{"signing", "the same, signed by Leeward itself", short, signingStatic},
+		{"signing-steered", "the same, steered by client address", short, signingSteered},
+		{"attack", "users of 50 resolvers, which also send twice as many random names as the server can answer", few,
+			attack},
+		{"crowd", "one query per TCP connection, while another network keeps 10,000 slow connections", few, crowd},
+		{"half-idle", "processor time and latency at 20,000 queries per second", short, halfIdle},
+		{"xdp", "processor time over virtual network cards, with answers in the kernel", long, inKernel},
+		{"probes", "processor time of a TCP probe, with 4,000 addresses", long, probes},
+		{"addresses", "three nodes that check 1,000 to 100,000 addresses", once, manyAddresses},
+		{"tail", "latency at 30,000 queries per second, also while a zone changes and verdicts flap",
+			Pace{7, time.Second}, measureTail},
+		{"names", "start with one zone of 1,000,000 names", few, millionNames},
+		{"edit", "one edited record in the file of a zone with 3,000,000 records", few, editLargeZone},
+		{"zones", "start with 100,000 zones", few, manyZones},
+		{"growth", "processor time of check, start, transfer and reload with 100, 1,000 and 10,000 zones", once, growth},
+		{"database", "start with and without a city database of 3.7 million networks", few, database},
+		{"answer", "BenchmarkAnswer: one answer, without a socket", inGo, answers},
+		{"limit", "BenchmarkRateLimiter: the rate limit for one query", inGo,
+			goBenchmark{"leeward/dnsserver", "BenchmarkRateLimiter", libraryAnswer}.run},
+		{"reload", "BenchmarkServe: a zone of 100,000 names, from parsed to served", inGo,
+			goBenchmark{"leeward/zones", "BenchmarkServe", libraryZone()}.run},
+		{"verdict", "BenchmarkVerdictToAnswer: from a changed verdict to a changed answer", inGo,
+			goBenchmark{"leeward/cmd/leeward/internal/node/daemon", "BenchmarkVerdictToAnswer", libraryAnswer}.run},
 	}
 }

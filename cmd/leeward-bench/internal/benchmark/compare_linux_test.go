@@ -1,6 +1,7 @@
 package benchmark
 
 import (
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -17,39 +18,54 @@ func contenderWithCost(label string, microseconds ...int) *contender {
 	return c
 }
 
-// Each limit is printed in the line of the cheapest server to which it applies. Ratios are computed per round.
-func TestCompared(t *testing.T) {
-	lost := contenderWithCost("knot", 1, 1)
-	lost.problem = "5 of 10 queries lost"
-	all := []*contender{contenderWithCost("leeward", 12, 24), contenderWithCost("nsd", 10, 20), contenderWithCost("gdnsd", 11, 30), lost}
-	limits := []limit{{[]string{"nsd", "gdnsd", "knot"}, 1.15}, {[]string{"gdnsd"}, 1}}
-	for i, want := range [][3]string{
-		{},
-		{"1.20 (1.20..1.20)", "1.15", "**no**"},
-		{"0.95 (0.80..1.09)", "1.00", "yes"},
-		{},
-	} {
-		if got := comparisonCells(all, all[i], cpu, limits); got != want {
-			t.Errorf("%s: got %q, want %q", all[i].label, got, want)
-		}
+// wantFigures compares the figures of a result, as text.
+func wantFigures(t *testing.T, r Result, want map[string]string) {
+	t.Helper()
+	got := map[string]string{}
+	for name, value := range r.Figures {
+		got[name] = value.Text(2)
 	}
-	if notes := reportUnchecked(all, cpu, append(limits, limit{[]string{"knot"}, 2})); len(notes) != 1 {
-		t.Errorf("unchecked limits: %q", notes)
+	if !maps.Equal(got, want) {
+		t.Errorf("got the figures %q, want %q", got, want)
 	}
 }
 
-// Every policy is compared with the first policy, round by round.
+// Ratios are computed per round. A server that has lost queries has none.
+func TestCompared(t *testing.T) {
+	lost := contenderWithCost("knot", 1, 1)
+	lost.problem = "5 of 10 queries lost"
+	all := []*contender{
+		contenderWithCost("leeward", 12, 24), contenderWithCost("nsd", 10, 20), contenderWithCost("gdnsd", 11, 30), lost,
+	}
+
+	var r Result
+	for _, c := range all {
+		r.addRatio("time", all[0], c, cpu)
+	}
+	wantFigures(t, r, map[string]string{
+		"time ÷ nsd":   "1.20 (1.20..1.20)",
+		"time ÷ gdnsd": "0.95 (0.80..1.09)",
+		"time ÷ knot":  "",
+	})
+}
+
+// Every policy is compared with the first policy and with its own gdnsd, round by round.
 func TestPolicyTable(t *testing.T) {
 	lost := contenderWithCost("all", 10, 10)
 	lost.problem = "5 of 10 queries lost"
-	r := policyTable([]*contender{contenderWithCost("nearest", 10, 20), contenderWithCost("failover", 11, 23), contenderWithCost("weighted", 12, 24), lost})
+	r := comparePolicies([]*contender{
+		contenderWithCost("nearest", 10, 20), contenderWithCost("failover", 11, 23),
+		contenderWithCost("weighted", 12, 24), contenderWithCost(gdnsd, 6, 12),
+		lost, contenderWithCost(gdnsd, 1, 1),
+	})
+
 	for i, want := range [][]string{
-		{"nearest", "15.00 (10.00..20.00)", "", "", ""},
-		{"failover", "17.00 (11.00..23.00)", "1.12 (1.10..1.15)", "1.15", "yes"},
-		{"weighted", "18.00 (12.00..24.00)", "1.20 (1.20..1.20)", "1.15", "**no**"},
-		{"all", "", "", "", ""},
+		{"nearest", "15.00 (10.00..20.00)", "", ""},
+		{"failover", "17.00 (11.00..23.00)", "1.12 (1.10..1.15)", ""},
+		{"weighted", "18.00 (12.00..24.00)", "1.20 (1.20..1.20)", "2.00 (2.00..2.00)"},
+		{"all", "", "", ""},
 	} {
-		if got := r.Table.Lines[i][:5]; !slices.Equal(got, want) {
+		if got := r.Table.Lines[i][:4]; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

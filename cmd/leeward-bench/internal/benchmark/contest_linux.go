@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"slices"
-	"strings"
 	"time"
 
-	"leeward/cmd/leeward-bench/internal/figure"
 	"leeward/cmd/leeward-bench/internal/load"
 	"leeward/cmd/leeward-bench/internal/peer"
 	"leeward/cmd/leeward-bench/internal/wire"
@@ -25,7 +22,7 @@ type contender struct {
 	wire       *wire.Wire                                // between server and clients; nil: loopback
 	background func(ctx context.Context, s *peer.Server) // runs during each measurement; may be nil
 
-	firstRoundOnly bool // measure only one start: the server has no limit, and may take minutes
+	firstRoundOnly bool // measure only one start: no limit refers to the server, and it may take minutes
 
 	server       *peer.Server
 	samples      []sample
@@ -43,6 +40,12 @@ func (b *Bench) rivals(w workload.Workload, names ...string) []*contender {
 	return util.Map(b.peers(names...), func(p *peer.Program) *contender {
 		return &contender{label: p.Name, program: p, workload: w}
 	})
+}
+
+// ownAndRivals returns Leeward, and then the rivals.
+func (b *Bench) ownAndRivals(w workload.Workload, names ...string) []*contender {
+	own := &contender{label: "leeward", program: b.Leeward, workload: w}
+	return append([]*contender{own}, b.rivals(w, names...)...)
 }
 
 // method is a kind of load, such as load.Flood.
@@ -107,6 +110,12 @@ func (b *Bench) open(ctx context.Context, c *contender, with method) (err error)
 		c.problem = err.Error()
 		return ctx.Err()
 	}
+	if c.workload.Site.Sign { // after its start, the server signs in the background, which would slow all contenders
+		if _, err := cpuAtRest(ctx, c.server); err != nil {
+			return err
+		}
+	}
+
 	b.measureRound(ctx, c, with, min(b.Duration, 300*time.Millisecond))
 	c.samples, c.problem = nil, "" // problems will show again in the rounds
 	return ctx.Err()
@@ -121,7 +130,7 @@ func (b *Bench) measureRound(ctx context.Context, c *contender, with method, lon
 		}
 		stop := c.runBeside(ctx)
 		tally, err := with(ctx, load.Options{Server: c.server.Addr, TLS: c.server.TLS, Set: c.workload.Set, For: long,
-			CPU: b.LoadCPU, Wire: c.wire})
+			CPU: b.LoadCPU, ServerCPU: b.ServerCPUs[0], Wire: c.wire})
 		stop()
 		if err != nil {
 			return err
@@ -184,7 +193,7 @@ func latencyAt(share float64) measure {
 // longest returns the longest latency in microseconds.
 func longest(s sample) float64 { return microseconds(s.Latencies.Max()) }
 
-// pausedPercent returns the percentage of the measurement during which the load generator got no processor time.
+// pausedPercent returns the percentage of the measurement during which the load was paused.
 func pausedPercent(s sample) float64 { return 100 * s.Paused.Seconds() / s.Took.Seconds() }
 
 func microseconds(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 }
@@ -192,73 +201,18 @@ func microseconds(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1
 // cpu returns the server's processor time per correct response, in microseconds.
 func cpu(s sample) float64 { return float64(s.cpu.Nanoseconds()) / 1e3 / float64(s.Correct) }
 
+// busyPercent returns the server's share of its processor.
+func busyPercent(s sample) float64 { return 100 * s.cpu.Seconds() / s.Took.Seconds() }
+
+// perSecond returns the rate of correct responses.
+func perSecond(s sample) float64 { return float64(s.Correct) / s.Took.Seconds() }
+
+// octets returns the mean size of a correct response.
+func octets(s sample) float64 { return float64(s.Octets) / float64(s.Correct) }
+
 func (c *contender) values(of measure) []float64 {
 	if c.problem != "" {
 		return nil
 	}
 	return util.Map(c.samples, of)
-}
-
-// limit is the highest allowed ratio of Leeward's value to the lowest value of some contenders.
-type limit struct {
-	others []string // labels of the contenders to compare Leeward with
-	max    float64
-}
-
-// comparisonCells returns three cells for the table's line about c: the ratio of the first contender's value to that of c, its limit,
-// and whether it is within the limit.
-func comparisonCells(contenders []*contender, c *contender, of measure, limits []limit) [3]string {
-	first := contenders[0]
-	if c == first {
-		return [3]string{}
-	}
-	ratio := figure.Ratios(first.values(of), c.values(of))
-	cells := [3]string{ratio.Text(2)}
-	for _, l := range limits {
-		if ratio.N == 0 || cheapest(contenders, l.others, of) != c {
-			continue
-		}
-		cells[1] = fmt.Sprintf("%.2f", l.max)
-		cells[2] = met(ratio.Median <= l.max)
-	}
-	return cells
-}
-
-func met(ok bool) string {
-	if ok {
-		return "yes"
-	}
-	return "**no**"
-}
-
-// cheapest returns the contender with the lowest median among those with the given labels. It returns nil if they have no results.
-func cheapest(contenders []*contender, labels []string, of measure) *contender {
-	var best *contender
-	for _, c := range contenders {
-		v := c.values(of)
-		if len(v) == 0 || !slices.Contains(labels, c.label) {
-			continue
-		}
-		if best == nil || figure.Of(v).Median < figure.Of(best.values(of)).Median {
-			best = c
-		}
-	}
-	return best
-}
-
-// reportUnchecked reports limits that were not checked, because no server to compare with has a result.
-func reportUnchecked(contenders []*contender, of measure, limits []limit) []string {
-	var notes []string
-	for _, l := range limits {
-		if cheapest(contenders, l.others, of) == nil {
-			notes = append(notes, l.uncheckedNote())
-		}
-	}
-	return notes
-}
-
-// uncheckedNote returns the note for a limit whose peers have no result.
-func (l limit) uncheckedNote() string {
-	others := strings.Join(l.others, " or ")
-	return fmt.Sprintf("The limit of %.2f was not checked: there is no result for %s.", l.max, others)
 }

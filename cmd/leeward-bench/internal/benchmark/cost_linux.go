@@ -8,14 +8,12 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward-bench/internal/figure"
 	"leeward/cmd/leeward-bench/internal/load"
 	"leeward/cmd/leeward-bench/internal/peer"
-	"leeward/cmd/leeward-bench/internal/table"
 	"leeward/cmd/leeward-bench/internal/workload"
 	"leeward/internal/util"
 )
@@ -23,8 +21,6 @@ import (
 // cost is a benchmark of processor time per query. All servers serve the same workload.
 type cost struct {
 	workload func(dir string, b *Bench) (workload.Workload, error)
-	peers    []string // names of additional peers to compare with
-	limit    limit
 	with     method
 }
 
@@ -33,30 +29,24 @@ func (k cost) run(ctx context.Context, b *Bench) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	contenders := []*contender{{label: "leeward", program: b.Leeward, workload: w}}
-	contenders = append(contenders, b.rivals(w, append(unlimitedPeers, k.peers...)...)...)
-	return b.compareCosts(ctx, contenders, k.with, nil, k.limit)
+	return b.compareCosts(ctx, b.ownAndRivals(w, peer.Names()...), k.with, nil)
 }
 
-// unlimitedPeers has the names of peers to which no limit refers. They are measured only for comparison.
-var unlimitedPeers = []string{"bind", "pdns"}
-
 // compareCosts runs a contest and compares the processor time.
-func (b *Bench) compareCosts(ctx context.Context, contenders []*contender, with method, then func(), limits ...limit) (Result, error) {
+func (b *Bench) compareCosts(
+	ctx context.Context, contenders []*contender, with method, then func(),
+) (r Result, err error) {
 	if err := b.contest(ctx, contenders, with, then); err != nil {
-		return Result{}, err
+		return r, err
 	}
-	t := table.Table{Heading: []string{"server", "CPU µs/query", "leeward ÷ server", "limit", "met", "queries/s", "busy", "octets", "lost"}}
+
+	r.Table.Heading = []string{"server", "CPU µs/query", "leeward ÷ server", "queries/s", "busy", "octets", "lost"}
 	for _, c := range contenders {
-		r := comparisonCells(contenders, c, cpu, limits)
-		t.Add(c.label, figure.Of(c.values(cpu)).Text(2), r[0], r[1], r[2],
-			c.median("%.0f", func(s sample) float64 { return float64(s.Correct) / s.Took.Seconds() }),
-			c.median("%.0f %%", func(s sample) float64 { return 100 * s.cpu.Seconds() / s.Took.Seconds() }),
-			c.median("%.0f", func(s sample) float64 { return float64(s.Octets) / float64(s.Correct) }),
-			c.lostQueries())
+		r.Table.Add(c.label, figure.Of(c.values(cpu)).Text(2), r.addRatio("time", contenders[0], c, cpu),
+			c.median("%.0f", perSecond), c.median("%.0f %%", busyPercent), c.median("%.0f", octets), c.lostQueries())
 	}
-	bad := problems(contenders)
-	return Result{Table: t, Bad: bad, Notes: append(bad, reportUnchecked(contenders, cpu, limits)...)}, nil
+	r.addProblems(contenders)
+	return r, nil
 }
 
 // median formats the median of all rounds.
@@ -79,20 +69,17 @@ func (c *contender) lostQueries() string {
 
 // compareSigned compares servers that support signed zones, which gdnsd does not.
 func compareSigned(ctx context.Context, b *Bench) (Result, error) {
-	note := ""
-	k := cost{with: load.Flood, peers: []string{"nsd", "knot"}, limit: limit{[]string{"nsd", "knot"}, 1.00}}
-	k.workload = func(dir string, b *Bench) (workload.Workload, error) {
-		w, done, err := workload.Signed(dir, b.size(names))
-		if !done {
-			note = "The zone is not signed: ldns-signzone is not installed."
-		}
-		return w, err
+	w, signed, err := workload.Signed(b.newDir("zones"), b.size(names))
+	if err != nil {
+		return Result{}, err
 	}
-	result, err := k.run(ctx, b)
-	if note != "" {
-		result.Notes = append(result.Notes, note)
+
+	r, err := b.compareCosts(ctx, b.ownAndRivals(w, "nsd", knot, "bind", "pdns"), load.Flood, nil)
+	if !signed {
+		r.Figures = nil // the limits are for signed answers
+		r.Notes = append(r.Notes, "The zone is not signed: ldns-signzone is not installed.")
 	}
-	return result, err
+	return r, err
 }
 
 // signingStatic compares Leeward, which signs the zone itself, with servers whose zone file is signed.
@@ -110,7 +97,7 @@ func signingStatic(ctx context.Context, b *Bench) (Result, error) {
 	}
 	contenders := []*contender{{label: "leeward", program: b.Leeward, workload: own}, {label: "leeward, file", program: b.Leeward, workload: file}}
 	contenders = append(contenders, b.rivals(file, "nsd", "knot")...)
-	return b.compareCosts(ctx, contenders, load.Flood, nil, limit{[]string{"nsd"}, 1.0})
+	return b.compareCosts(ctx, contenders, load.Flood, nil)
 }
 
 // signingSteered compares steered answers with other answers. Leeward signs both.
@@ -129,7 +116,7 @@ func signingSteered(ctx context.Context, b *Bench) (Result, error) {
 		return Result{}, err
 	}
 	contenders := []*contender{{label: "leeward", program: b.Leeward, workload: steered}, {label: static, program: b.Leeward, workload: plain}}
-	return b.compareCosts(ctx, contenders, load.Flood, nil, limit{[]string{static}, 1.15})
+	return b.compareCosts(ctx, contenders, load.Flood, nil)
 }
 
 // signedHere returns a zone that Leeward signs, steered if steer is not nil.
@@ -167,7 +154,7 @@ func (k steeredBenchmark) run(ctx context.Context, b *Bench) (Result, error) {
 			notes = agreement(contenders[0], contenders[n-1])
 		}
 	}
-	result, err := b.compareCosts(ctx, contenders, load.Flood, then, limit{[]string{gdnsd}, 1.15}, limit{[]string{static}, 1.10})
+	result, err := b.compareCosts(ctx, contenders, load.Flood, then)
 	result.Notes = append(result.Notes, notes...)
 	return result, err
 }
@@ -197,7 +184,7 @@ func (k steeredBenchmark) contenders(ctx context.Context, b *Bench, steer peer.S
 		list = append(list, &contender{label: "leeward static, queries with subnet", program: b.Leeward, workload: withSubnets})
 	}
 	for _, p := range b.peers(gdnsd) {
-		theirs, err := w.ForGdnsd(n)
+		theirs, err := w.ForGdnsd(n, "geoip")
 		if err != nil {
 			return nil, err
 		}
@@ -330,65 +317,4 @@ func (p *checkTargets) close() {
 		l.Close()
 	}
 	p.open = nil
-}
-
-// policyLimit is the maximum cost of an answer by any policy, relative to the cost of an answer with the nearest colo.
-const policyLimit = 1.15
-
-// policyNames lists the policies to measure. Each steered name has an address in every colo.
-var policyNames = []struct {
-	label, policy string
-	answers       int // addresses per answer
-}{
-	{"nearest", "", 1},
-	{"failover", "policy=failover; order=nrt,sin,sjc,iad,lhr,ams", 1},
-	{"weighted", "policy=weighted; weight=ams:3,lhr:1,iad:3,sjc:2,sin:1,nrt:2", 1},
-	{"spread", "policy=spread", 1},
-	{"all", "policy=all", 6},
-	{"none", "policy=none", 6},
-	{"nearest of two", "policy=nearest; colos=ams,nrt", 1},
-	{"count of two", "policy=nearest; count=2", 2},
-	{"pinned", "policy=nearest; country=DE:nrt,FR:sin", 1},
-	{"closed", "policy=nearest; empty=closed", 1},
-	{"fallback", "policy=nearest; fallback=192.0.2.1", 1},
-}
-
-// policies measures answers by each policy, to queries with different client subnets.
-func policies(ctx context.Context, b *Bench) (Result, error) {
-	steer, probed, err := b.steering(networks)
-	if err != nil {
-		return Result{}, err
-	}
-	defer probed.close()
-	dir := b.newDir("zones")
-	var contenders []*contender
-	for _, p := range policyNames {
-		w, err := workload.Steered(filepath.Join(dir, strings.ReplaceAll(p.label, " ", "-")), b.size(names), steer,
-			workload.Steering{Subnets: true, Policy: p.policy, Answers: p.answers})
-		if err != nil {
-			return Result{}, err
-		}
-		contenders = append(contenders, &contender{label: p.label, program: b.Leeward, workload: w})
-	}
-	if err := b.contest(ctx, contenders, load.Flood, nil); err != nil {
-		return Result{}, err
-	}
-	return policyTable(contenders), nil
-}
-
-// policyTable compares every policy with the first contender.
-func policyTable(contenders []*contender) Result {
-	t := table.Table{Heading: []string{"policy", "CPU µs/query", "÷ nearest", "limit", "met", "queries/s", "octets", "lost"}}
-	first := contenders[0]
-	for _, c := range contenders {
-		cells := []string{"", "", ""}
-		if ratio := figure.Ratios(c.values(cpu), first.values(cpu)); c != first && ratio.N > 0 {
-			cells = []string{ratio.Text(2), figure.Of([]float64{policyLimit}).Text(2), met(ratio.Median <= policyLimit)}
-		}
-		t.Add(append(append([]string{c.label, figure.Of(c.values(cpu)).Text(2)}, cells...),
-			c.median("%.0f", func(s sample) float64 { return float64(s.Correct) / s.Took.Seconds() }),
-			c.median("%.0f", func(s sample) float64 { return float64(s.Octets) / float64(s.Correct) }), c.lostQueries())...)
-	}
-	bad := problems(contenders)
-	return Result{Table: t, Bad: bad, Notes: bad}
 }

@@ -3,7 +3,6 @@ package benchmark
 import (
 	"context"
 	"fmt"
-	"maps"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -12,106 +11,89 @@ import (
 	"time"
 
 	"leeward/cmd/leeward-bench/internal/figure"
-	"leeward/cmd/leeward-bench/internal/table"
 )
 
-// goBenchmark is a benchmark in a test file of this module.
+// goBenchmark is a benchmark in a test file of this module. It measures the source in the current directory, not the
+// program that --leeward names.
 type goBenchmark struct {
 	pkg, name string
-	limits    map[string]float64 // maximum nanoseconds, by name of the sub-benchmark; "" is the benchmark itself
-	ratios    ratios
+	library   func() error // work of miekg/dns to compare with, because times depend on the machine
 }
-
-// ratios limits how long some sub-benchmarks may take, relative to a reference benchmark in the same round.
-type ratios struct {
-	reference, prefix string // name of the reference, and prefix of the names of the limited sub-benchmarks
-	max               float64
-}
-
-// policyRatios limits the time of an answer by each policy, relative to the time with the policy "nearest".
-var policyRatios = ratios{reference: "policy-nearest", prefix: "policy-", max: policyLimit}
-
-// answerLimits has the maximum time for each kind of answer, in nanoseconds. Answers must not allocate memory.
-var answerLimits = map[string]float64{"static": 400, "steered": 400, "steered-ecs": 400}
 
 // maxRunTime is the maximum time for one run of a sub-benchmark. It is short, because some benchmarks have many
 // sub-benchmarks.
 const maxRunTime = 300 * time.Millisecond
 
 func (g goBenchmark) run(ctx context.Context, b *Bench) (Result, error) {
-	args := []string{"test", "-run", "^$", "-bench", "^" + g.name + "$", "-benchmem", "-benchtime", min(b.Duration, maxRunTime).String(), g.pkg}
+	list, library, err := g.measure(ctx, b)
+	return g.result(list, library), err
+}
+
+// measure returns the results of all sub-benchmarks, and the nanoseconds of the library in each round.
+func (g goBenchmark) measure(ctx context.Context, b *Bench) (list []*goResult, library []float64, err error) {
+	args := []string{"test", "-run", "^$", "-bench", "^" + g.name + "$", "-benchmem",
+		"-benchtime", min(b.Duration, maxRunTime).String(), g.pkg}
+
 	var output strings.Builder
 	for range b.Rounds { // all sub-benchmarks take turns, so that a slow phase of the host affects all of them
 		out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput()
 		if err != nil {
-			return Result{}, fmt.Errorf("go %s: %w: %s", strings.Join(args, " "), err, out)
+			return nil, nil, fmt.Errorf("go %s: %w: %s", strings.Join(args, " "), err, out)
 		}
 		output.Write(out)
+
+		ns, err := nanosecondsOf(g.library)
+		if err != nil {
+			return nil, nil, fmt.Errorf("miekg/dns: %w", err)
+		}
+		library = append(library, ns)
 	}
-	list, err := parseBenchmarks(output.String())
-	if err != nil {
-		return Result{}, err
-	}
-	return g.result(list), nil
+
+	list, err = parseBenchmarks(output.String())
+	return list, library, err
 }
 
-func (g goBenchmark) result(list []*goResult) Result {
-	t := table.Table{Heading: []string{"benchmark", "ns", "÷ " + g.ratios.reference, "limit", "met", "allocations"}}
-	base := part(list, g.ratios.reference)
+func (g goBenchmark) result(list []*goResult, library []float64) (r Result) {
+	r.Table.Heading = []string{"benchmark", "ns", "÷ miekg/dns", "allocations"}
 	for _, m := range list {
-		ratio := figure.Spread{}
-		if base != nil && m != base && strings.HasPrefix(m.part(), g.ratios.prefix) {
-			ratio = figure.Ratios(m.nanoseconds, base.nanoseconds)
-		}
-		limit, ok := g.check(m, ratio)
-		t.Add(m.name, figure.Of(m.nanoseconds).Text(1), ratio.Text(2), limit, ok, figure.Of(m.allocs).Text(0))
+		ratio := r.addFigure(m.part()+" ÷ miekg/dns", figure.Ratios(m.nanoseconds, library))
+		r.Table.Add(m.name, figure.Of(m.nanoseconds).Text(1), ratio, figure.Of(m.allocs).Text(0))
 	}
-	notes := g.unusedLimits(list)
+	r.Table.Add("miekg/dns", figure.Of(library).Text(1))
+
 	if len(list) == 0 {
-		t.Add(g.name, "none")
-		notes = append(notes, fmt.Sprintf("%s does not exist in %s.", g.name, g.pkg))
+		r.Notes = append(r.Notes, fmt.Sprintf("%s does not exist in %s.", g.name, g.pkg))
 	}
-	return Result{Table: t, Notes: notes}
+	return r
 }
 
-// part returns the results of a sub-benchmark, or nil.
-func part(list []*goResult, name string) *goResult {
-	if i := slices.IndexFunc(list, func(m *goResult) bool { return m.part() == name }); i >= 0 && name != "" {
-		return list[i]
-	}
-	return nil
+// answers runs BenchmarkAnswer.
+func answers(ctx context.Context, b *Bench) (Result, error) {
+	g := goBenchmark{"leeward/dnsserver", "BenchmarkAnswer", libraryAnswer}
+	list, library, err := g.measure(ctx, b)
+	r := g.result(list, library)
+	r.compareAnswers(list)
+	return r, err
 }
 
-// unusedLimits reports limits for sub-benchmarks that do not exist.
-func (g goBenchmark) unusedLimits(list []*goResult) (notes []string) {
-	parts := slices.Sorted(maps.Keys(g.limits))
-	if g.ratios.reference != "" {
-		parts = append(parts, g.ratios.reference)
-	}
-	for _, name := range parts {
-		if !slices.ContainsFunc(list, func(m *goResult) bool { return m.part() == name }) {
-			notes = append(notes, fmt.Sprintf("The limit of %s/%s was not checked: there is no such benchmark.", g.name, name))
+// compareAnswers adds the most allocations of any answer, and the ratio of each policy to the policy nearest.
+func (r *Result) compareAnswers(list []*goResult) {
+	var allocations, nearest []float64
+	for _, m := range list {
+		allocations = append(allocations, m.allocs...)
+		if m.part() == "policy-nearest" {
+			nearest = m.nanoseconds
 		}
 	}
-	return notes
-}
+	if len(allocations) > 0 {
+		r.addFigure("allocations", figure.Of([]float64{slices.Max(allocations)}))
+	}
 
-// check compares a result with its limit: a ratio if there are ratios, otherwise a time in nanoseconds.
-func (g goBenchmark) check(m *goResult, ratio figure.Spread) (limit, ok string) {
-	most, limited := g.limits[m.part()]
-	within := figure.Of(m.nanoseconds).Median <= most
-	limit = fmt.Sprintf("%g", most)
-	if ratio.N > 0 {
-		limited, within = true, ratio.Median <= g.ratios.max
-		limit = fmt.Sprintf("%.2f", g.ratios.max)
+	for _, m := range list {
+		if policy, ok := strings.CutPrefix(m.part(), "policy-"); ok {
+			r.addFigure(policy+" ÷ nearest", figure.Ratios(m.nanoseconds, nearest))
+		}
 	}
-	if !limited {
-		return "", ""
-	}
-	if g.name == "BenchmarkAnswer" {
-		return limit + ", 0 allocations", met(within && figure.Of(m.allocs).Max == 0)
-	}
-	return limit, met(within)
 }
 
 // goResult contains the results of one Go benchmark in several runs.

@@ -1,48 +1,34 @@
 package benchmark
 
-import (
-	"slices"
-	"strings"
-	"testing"
+import "testing"
 
-	"leeward/cmd/leeward-bench/internal/figure"
-)
-
-// Each limit applies to its sub-benchmark. A limit without a sub-benchmark is reported.
-func TestGoBenchmarkLimits(t *testing.T) {
-	g := goBenchmark{name: "BenchmarkServe", limits: map[string]float64{"anew": 50, "next": 20, "gone": 1}}
-	list := []*goResult{{name: "Serve/anew", nanoseconds: []float64{49}}, {name: "Serve/next", nanoseconds: []float64{21}}, {name: "Serve/other", nanoseconds: []float64{1}}}
-	var got []string
-	for _, m := range list {
-		limit, met := g.check(m, figure.Spread{})
-		got = append(got, limit+" "+met)
-	}
-	if text := strings.Join(got, ", "); text != "50 yes, 20 **no**,  " {
-		t.Errorf("got %q", text)
-	}
-	if notes := g.unusedLimits(list); len(notes) != 1 || !strings.Contains(notes[0], "Serve/gone") {
-		t.Errorf("unchecked limits: %q", notes)
-	}
+// Each sub-benchmark is compared with the library in the same round.
+func TestGoBenchmarkRatios(t *testing.T) {
+	list := []*goResult{{name: "Serve/anew", nanoseconds: []float64{50, 100}}}
+	r := goBenchmark{}.result(list, []float64{100, 200})
+	wantFigures(t, r, map[string]string{"anew ÷ miekg/dns": "0.50 (0.50..0.50)"})
 }
 
-// Sub-benchmarks whose names have the prefix are compared with the reference in the same round. They must not allocate memory.
-func TestGoBenchmarkRatios(t *testing.T) {
-	g := goBenchmark{name: "BenchmarkAnswer", ratios: ratios{reference: "policy-nearest", prefix: "policy-", max: 1.15}}
-	list := []*goResult{
+// Policies are compared with the nearest colo in the same round. One allocation in one round counts.
+func TestCompareAnswers(t *testing.T) {
+	var r Result
+	r.compareAnswers([]*goResult{
 		{name: "Answer/policy-nearest", nanoseconds: []float64{100, 200}, allocs: []float64{0, 0}},
 		{name: "Answer/policy-all", nanoseconds: []float64{110, 220}, allocs: []float64{0, 0}},
-		{name: "Answer/policy-weighted", nanoseconds: []float64{120, 240}, allocs: []float64{0, 0}},
-		{name: "Answer/policy-spread", nanoseconds: []float64{100, 200}, allocs: []float64{0, 1}},
-		{name: "Answer/static", nanoseconds: []float64{900, 900}, allocs: []float64{0, 0}},
-	}
-	for i, want := range []string{", , ", "1.10 (1.10..1.10), 1.15, 0 allocations, yes", "1.20 (1.20..1.20), 1.15, 0 allocations, **no**",
-		"1.00 (1.00..1.00), 1.15, 0 allocations, **no**", ", , "} {
-		if got := strings.Join(g.result(list).Table.Lines[i][2:5], ", "); got != want {
-			t.Errorf("%s: got %q, want %q", list[i].name, got, want)
+		{name: "Answer/static", nanoseconds: []float64{900, 900}, allocs: []float64{0, 1}},
+	})
+	wantFigures(t, r, map[string]string{
+		"allocations":       "1.00",
+		"all ÷ nearest":     "1.10 (1.10..1.10)",
+		"nearest ÷ nearest": "1.00 (1.00..1.00)",
+	})
+}
+
+func TestLibraryWorks(t *testing.T) {
+	for _, work := range []func() error{libraryAnswer, libraryZone()} {
+		if err := work(); err != nil {
+			t.Error(err)
 		}
-	}
-	if notes := g.result(slices.Delete(list, 0, 1)).Notes; len(notes) != 1 || !strings.Contains(notes[0], "BenchmarkAnswer/policy-nearest") {
-		t.Errorf("unchecked limits: %q", notes)
 	}
 }
 

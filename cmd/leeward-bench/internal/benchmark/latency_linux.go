@@ -8,7 +8,6 @@ import (
 	"leeward/cmd/leeward-bench/internal/figure"
 	"leeward/cmd/leeward-bench/internal/load"
 	"leeward/cmd/leeward-bench/internal/peer"
-	"leeward/cmd/leeward-bench/internal/table"
 	"leeward/cmd/leeward-bench/internal/workload"
 )
 
@@ -23,22 +22,23 @@ func halfIdle(ctx context.Context, b *Bench) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	contenders := []*contender{{label: "leeward", program: b.Leeward, workload: w}}
-	contenders = append(contenders, b.rivals(w, append(unlimitedPeers, gdnsd, "nsd", "knot")...)...)
+	contenders := b.ownAndRivals(w, peer.Names()...)
 	if err := b.contest(ctx, contenders, fixedRate(20_000), nil); err != nil {
 		return Result{}, err
 	}
-	limits, waits := []limit{{[]string{gdnsd}, 1.2}}, []limit{{[]string{gdnsd}, 1.5}}
-	t := table.Table{Heading: []string{"server", "CPU µs/query", "leeward ÷ server", "limit", "met", "p50 µs", "p99 µs", "leeward ÷ server",
-		"limit", "met", "p99.9 µs", "max µs", "lost", "generator paused"}}
+
+	var r Result
+	r.Table.Heading = []string{"server", "CPU µs/query", "leeward ÷ server", "p50 µs", "p99 µs", "leeward ÷ server",
+		"p99.9 µs", "max µs", "lost", "load paused"}
 	for _, c := range contenders {
-		r, l := comparisonCells(contenders, c, cpu, limits), comparisonCells(contenders, c, latencyAt(0.99), waits)
-		t.Add(c.label, figure.Of(c.values(cpu)).Text(2), r[0], r[1], r[2], c.median("%.0f", latencyAt(0.5)),
-			figure.Of(c.values(latencyAt(0.99))).Text(0), l[0], l[1], l[2], c.median("%.0f", latencyAt(0.999)), c.median("%.0f", longest),
+		r.Table.Add(c.label, figure.Of(c.values(cpu)).Text(2), r.addRatio("time", contenders[0], c, cpu),
+			c.median("%.0f", latencyAt(0.5)),
+			figure.Of(c.values(latencyAt(0.99))).Text(0), r.addRatio("p99", contenders[0], c, latencyAt(0.99)),
+			c.median("%.0f", latencyAt(0.999)), c.median("%.0f", longest),
 			c.lostQueries(), c.median("%.1f %%", pausedPercent))
 	}
-	bad := problems(contenders)
-	return Result{Table: t, Bad: bad, Notes: append(bad, reportUnchecked(contenders, cpu, limits)...)}, nil
+	r.addProblems(contenders)
+	return r, nil
 }
 
 // measureTail measures the latency of the slowest queries, even while Leeward reloads zones and changes verdicts.
@@ -73,16 +73,20 @@ func measureTail(ctx context.Context, b *Bench) (Result, error) {
 	if u.err != nil {
 		return Result{}, u.err
 	}
-	t := table.Table{Heading: []string{"server", "p50 µs", "p99 µs", "p99.9 µs", "first ÷ server", "limit", "met", "max µs", "lost", "generator paused"}}
+
+	var r Result
+	r.Table.Heading = []string{"server", "p50 µs", "p99 µs", "p99.9 µs", "first ÷ server", "max µs", "lost",
+		"load paused"}
 	for _, c := range contenders {
-		r := comparisonCells(contenders, c, latencyAt(0.999), []limit{{[]string{"leeward"}, 2}})
-		t.Add(c.label, c.median("%.0f", latencyAt(0.5)), c.median("%.0f", latencyAt(0.99)), figure.Of(c.values(latencyAt(0.999))).Text(0), r[0], r[1], r[2],
+		r.Table.Add(c.label, c.median("%.0f", latencyAt(0.5)), c.median("%.0f", latencyAt(0.99)),
+			figure.Of(c.values(latencyAt(0.999))).Text(0), r.addRatio("p99.9", contenders[0], c, latencyAt(0.999)),
 			figure.Of(c.values(longest)).Text(0), c.lostQueries(), c.median("%.1f %%", pausedPercent))
 	}
-	bad := problems(contenders)
-	return Result{Table: t, Bad: bad, Notes: append(bad, fmt.Sprintf(
-		"Meanwhile a zone of %d names was edited %d times, each edit after the previous one was served, and all colos went down or up %d times.",
-		n, u.edits, u.flaps))}, nil
+
+	r.addProblems(contenders)
+	r.Notes = append(r.Notes, fmt.Sprintf("Meanwhile a zone of %d names was edited %d times, each edit after the "+
+		"previous one was served, and all colos went down or up %d times.", n, u.edits, u.flaps))
+	return r, nil
 }
 
 // disturbance makes changes during a measurement. It edits a zone as soon as the previous edit is served, and repeatedly takes all

@@ -25,7 +25,6 @@ import (
 const (
 	probedNames   = 2000            // with two addresses each
 	probeInterval = 2 * time.Second // the shortest that gdnsd allows
-	probeLimit    = 1.5
 )
 
 // probingServer is a server that probes addresses on the loopback of its own network namespace.
@@ -39,7 +38,7 @@ type probingServer struct {
 // probes measures the processor time of the whole server for each TCP probe. The servers run at the same time.
 func probes(ctx context.Context, b *Bench) (Result, error) {
 	r := Result{
-		Table: table.Table{Heading: []string{"server", "CPU µs/probe", "probes/s", "leeward ÷ server", "limit", "met"}},
+		Table: table.Table{Heading: []string{"server", "CPU µs/probe", "probes/s", "leeward ÷ server"}},
 	}
 	if err := wire.Permitted(); err != nil {
 		r.Notes = []string{fmt.Sprintf("Not measured, because this needs root: %v.", err)}
@@ -82,11 +81,11 @@ func probes(ctx context.Context, b *Bench) (Result, error) {
 	}
 
 	for i, s := range servers {
-		cells := [3]string{}
-		if ratio := figure.Ratios(servers[0].cost, s.cost); i > 0 {
-			cells = [3]string{ratio.Text(2), fmt.Sprintf("%.2f", probeLimit), met(ratio.Median <= probeLimit)}
+		ratio := ""
+		if i > 0 {
+			ratio = r.addFigure("time ÷ "+s.name, figure.Ratios(servers[0].cost, s.cost))
 		}
-		r.Table.Add(s.name, figure.Of(s.cost).Text(1), figure.Of(s.rate).Text(0), cells[0], cells[1], cells[2])
+		r.Table.Add(s.name, figure.Of(s.cost).Text(1), figure.Of(s.rate).Text(0), ratio)
 	}
 	return r, nil
 }
@@ -150,7 +149,6 @@ const (
 	checkingNodes = 3
 	longInterval  = time.Minute
 	failInterval  = 10 * time.Second // of the run in which an address dies
-	failMargin    = 6 * time.Second
 )
 
 // checkingCluster is a cluster that probes addresses on the loopback of its own network namespace. It gossips over
@@ -188,9 +186,10 @@ func manyAddresses(ctx context.Context, b *Bench) (Result, error) {
 		took, err := c.timeToLeave(ctx)
 		r.Notes = []string{
 			fmt.Sprintf("The figures are for each of %d nodes, with an interval of %v.", checkingNodes, longInterval),
-			fmt.Sprintf("One of %d addresses with an interval of %v left the answers of all nodes after %.1f s. Limit: %v, met: %s.",
-				n, failInterval, took.Seconds(), failInterval+failMargin, met(took <= failInterval+failMargin)),
+			fmt.Sprintf("One of %d addresses with an interval of %v left the answers of all nodes after %.1f s.",
+				n, failInterval, took.Seconds()),
 		}
+		r.addFigure("time to leave ÷ interval", figure.Of([]float64{took.Seconds() / failInterval.Seconds()}))
 		return err
 	})
 	return r, err

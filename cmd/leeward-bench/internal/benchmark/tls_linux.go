@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -36,29 +35,27 @@ func overTLS(ctx context.Context, whole *Bench) (r Result, err error) {
 	}
 
 	var handshake figure.Spread
-	cheaper := []limit{{[]string{"nsd", "bind"}, 1.0}}
-	r.Table.Heading = []string{"load, server", "CPU µs each", "leeward ÷ server", "limit", "met"}
+	r.Table.Heading = []string{"load, server", "CPU µs each", "leeward ÷ server"}
 	for _, k := range []struct {
-		name   string
-		load   load.TLS
-		limits []limit
+		name string
+		load load.TLS
 	}{
-		{"one query at a time", load.TLS{Connections: 32, Window: 1}, cheaper},
-		{"pipelined queries", load.TLS{Connections: 5, Window: 32}, cheaper},
-		{"resumed handshake", load.TLS{Connections: 1, Window: 1, Reconnect: true, Resume: true}, nil},
-		{"full handshake", load.TLS{Connections: 1, Window: 1, Reconnect: true}, nil}, // last: the flood needs its cost
+		{"one query at a time", load.TLS{Connections: 32, Window: 1}},
+		{"pipelined queries", load.TLS{Connections: 5, Window: 32}},
+		{"resumed handshake", load.TLS{Connections: 1, Window: 1, Reconnect: true, Resume: true}},
+		{"full handshake", load.TLS{Connections: 1, Window: 1, Reconnect: true}}, // last: the flood needs its cost
 	} {
-		all := append([]*contender{{label: "leeward", program: b.Leeward, workload: w}}, b.rivals(w, "nsd", "bind")...)
+		all := b.ownAndRivals(w, "nsd", "bind")
 		if err := b.contest(ctx, all, k.load.Run, nil); err != nil {
 			return r, err
 		}
 		for _, c := range all {
-			cells := comparisonCells(all, c, cpu, k.limits)
-			r.Table.Add(k.name+", "+c.label, figure.Of(c.values(cpu)).Text(2), cells[0], cells[1], cells[2])
+			r.Table.Add(k.name+", "+c.label, figure.Of(c.values(cpu)).Text(2), r.addRatio(k.name, all[0], c, cpu))
 		}
-		r.Bad, handshake = append(r.Bad, problems(all)...), figure.Of(all[0].values(cpu))
+		r.addProblems(all)
+		handshake = figure.Of(all[0].values(cpu))
 	}
-	r.Notes = append(slices.Clone(r.Bad), fmt.Sprintf("Measured for %v each. A handshake includes one query.", b.Duration))
+	r.Notes = append(r.Notes, fmt.Sprintf("Measured for %v each. A handshake includes one query.", b.Duration))
 	if handshake.N == 0 {
 		return r, nil
 	}
@@ -69,7 +66,7 @@ func overTLS(ctx context.Context, whole *Bench) (r Result, err error) {
 // processors could do. The number that it answers within its budget is its capacity.
 func floodWithHandshakes(ctx context.Context, b *Bench, w workload.Workload, most float64, r *Result) error {
 	t := table.Table{Heading: []string{"handshakes", "offered/s", "answered/s", "UDP queries", "lost", "p50 µs", "p99 µs",
-		"max µs", "generator paused"}}
+		"max µs", "load paused"}}
 	rates := []float64{0, most, 0}
 	for i, name := range []string{"none", "for all processors", "twice the capacity"} {
 		var rounds contender

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/miekg/dns"
@@ -14,7 +12,6 @@ import (
 	"leeward/cmd/internal/netns"
 	"leeward/cmd/leeward-bench/internal/figure"
 	"leeward/cmd/leeward-bench/internal/peer"
-	"leeward/cmd/leeward-bench/internal/table"
 	"leeward/cmd/leeward-bench/internal/wire"
 	"leeward/cmd/leeward-bench/internal/workload"
 )
@@ -23,17 +20,14 @@ const (
 	hotNames  = 20               // few enough for the kernel to have an answer to each
 	learnTime = 20 * time.Second // time limit for the kernel to learn these answers
 	checkPort = 80               // on which the colos can be probed; each server has all ports of its namespace
-
-	topRate      = 60_000 // queries per second
-	kernelLimit  = 0.35   // processor time relative to gdnsd
-	steeredLimit = 0.25   // the same for the nearest colo at topRate
 )
 
 // inKernel measures processor time at fixed rates, with answers in the kernel and over sockets. Each server has a virtual network card with
 // an XDP program. The time for receiving packets counts.
 func inKernel(ctx context.Context, b *Bench) (Result, error) {
-	r := Result{Table: table.Table{Heading: []string{"server", "queries/s", "CPU µs/query", "leeward ÷ server", "limit", "met", "in the kernel", "busy",
-		"lost", "generator paused"}}}
+	var r Result
+	r.Table.Heading = []string{"server", "queries/s", "CPU µs/query", "leeward ÷ server", "in the kernel", "busy",
+		"lost", "load paused"}
 	if err := wire.Permitted(); err != nil {
 		r.Notes = []string{fmt.Sprintf("Not measured, because this needs root: %v.", err)}
 		return r, nil
@@ -57,21 +51,20 @@ func inKernel(ctx context.Context, b *Bench) (Result, error) {
 // kernelCase is a kind of answer that inKernel measures.
 type kernelCase struct {
 	label  string
-	static bool            // the names are not steered
-	limits map[int]float64 // by rate to measure: maximum processor time relative to gdnsd; 0: no limit
-	policy string          // if set, the queries for each name have their own client subnet
-	ramp   time.Duration   // of the first colo, during the measurement; 0: none
+	static bool          // the names are not steered
+	rates  []int         // queries per second
+	policy string        // if set, the queries for each name have their own client subnet
+	ramp   time.Duration // of the first colo, during the measurement; 0: none
 }
 
 func kernelCases() []kernelCase {
-	atTop := map[int]float64{topRate: kernelLimit}
+	all, top := []int{10_000, 20_000, 40_000, 60_000}, []int{60_000}
 	return []kernelCase{
-		{label: "static", limits: map[int]float64{10_000: 0, 20_000: 0, 40_000: kernelLimit, topRate: kernelLimit},
-			static: true},
-		{label: "steered", limits: map[int]float64{10_000: 0, 20_000: 0, 40_000: kernelLimit, topRate: steeredLimit}},
-		{label: "weights", limits: atTop, policy: "policy=weighted; weight=ams:3,lhr:1,iad:3,sjc:2,sin:1,nrt:2"},
-		{label: "pins", limits: atTop, policy: "policy=nearest; country=DE:nrt,FR:sin"},
-		{label: "ramp", limits: atTop, policy: "policy=failover; order=ams,lhr,iad,sjc,sin,nrt", ramp: 10 * time.Minute},
+		{label: "static", rates: all, static: true},
+		{label: "steered", rates: all},
+		{label: "weights", rates: top, policy: "policy=weighted; weight=ams:3,lhr:1,iad:3,sjc:2,sin:1,nrt:2"},
+		{label: "pins", rates: top, policy: "policy=nearest; country=DE:nrt,FR:sin"},
+		{label: "ramp", rates: top, policy: "policy=failover; order=ams,lhr,iad,sjc,sin,nrt", ramp: 10 * time.Minute},
 	}
 }
 
@@ -83,7 +76,7 @@ func (k kernelCase) contenders(b *Bench) ([]*contender, error) {
 	}
 	if k.static {
 		w, err := workload.Static(b.newDir("zones"), hotNames)
-		return append(ours(w), b.rivals(w, gdnsd, "nsd", "knot")...), err
+		return append(ours(w), b.rivals(w, gdnsd, "nsd")...), err // at these rates, Knot's socket overflows
 	}
 
 	database, err := b.database(networks)
@@ -99,7 +92,7 @@ func (k kernelCase) contenders(b *Bench) ([]*contender, error) {
 	if err != nil {
 		return nil, err
 	}
-	theirs, err := w.ForGdnsd(hotNames)
+	theirs, err := w.ForGdnsd(hotNames, "geoip")
 	return append(ours(w), b.rivals(theirs, gdnsd)...), err
 }
 
@@ -126,23 +119,18 @@ func (b *Bench) measureOverWires(ctx context.Context, k kernelCase, contenders [
 		return err
 	}
 
-	for _, rate := range slices.Sorted(maps.Keys(k.limits)) {
+	for _, rate := range k.rates {
 		for _, c := range contenders {
 			c.samples, c.problem = nil, ""
 		}
 		if err := b.measureRounds(ctx, contenders, fixedRate(rate)); err != nil {
 			return err
 		}
-		var limits []limit
-		if most := k.limits[rate]; most > 0 {
-			limits = []limit{{[]string{gdnsd}, most}}
-		}
 		for _, c := range contenders {
-			cells := comparisonCells(contenders, c, cpu, limits)
 			r.Table.Add(k.label+", "+c.label, fmt.Sprint(rate), figure.Of(c.values(cpu)).Text(2),
-				cells[0], cells[1], cells[2],
+				r.addRatio(fmt.Sprintf("%s at %d/s", k.label, rate), contenders[0], c, cpu),
 				c.median("%.0f %%", func(s sample) float64 { return 100 * (1 - float64(s.Delivered)/float64(s.Correct+s.Wrong)) }),
-				c.median("%.0f %%", func(s sample) float64 { return 100 * s.cpu.Seconds() / s.Took.Seconds() }),
+				c.median("%.0f %%", busyPercent),
 				c.lostQueries(), c.median("%.1f %%", pausedPercent))
 		}
 		for _, problem := range problems(contenders) {

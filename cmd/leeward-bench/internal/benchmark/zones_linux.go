@@ -67,7 +67,7 @@ func millionNames(ctx context.Context, b *Bench) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return b.startAll(ctx, w, startLimit{knot, 1.0}, startLimit{gdnsd, 1.25})
+	return b.startAll(ctx, w, knot, gdnsd)
 }
 
 func manyZones(ctx context.Context, b *Bench) (Result, error) {
@@ -75,73 +75,31 @@ func manyZones(ctx context.Context, b *Bench) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return b.startAll(ctx, w, startLimit{max: 4}, startLimit{max: 250})
+	return b.startAll(ctx, w, "nsd")
 }
 
-// startLimit is a limit for the time of a start, or for the memory afterwards.
-type startLimit struct {
-	peer string // max is a ratio to this peer; "": it is in seconds or MiB
-	max  float64
-}
-
-// cells returns four cells for the row of s: its values, Leeward's ratio to them, the limit, and whether Leeward meets
-// the limit.
-func (l startLimit) cells(s *contender, values, ours []float64, decimals int) []string {
-	cells := []string{figure.Of(values).Text(decimals), "", "", ""}
-	ratios := figure.Ratios(ours, values)
-	if s.label == "leeward" {
-		if l.peer == "" {
-			cells[2], cells[3] = limitCells(values, l.max)
-		}
-		return cells
-	}
-
-	cells[1] = ratios.Text(2)
-	if s.label == l.peer && ratios.N > 0 {
-		cells[2], cells[3] = fmt.Sprintf("%.2f", l.max), met(ratios.Median <= l.max)
-	}
-	return cells
-}
-
-// reportUnchecked returns a note if the limit needs a peer that has no result.
-func (l startLimit) reportUnchecked(starters []*contender) []string {
-	hasResult := func(s *contender) bool { return s.label == l.peer && len(s.seconds) > 0 }
-	if l.peer == "" || slices.ContainsFunc(starters, hasResult) {
-		return nil
-	}
-	return []string{limit{[]string{l.peer}, l.max}.uncheckedNote()}
-}
-
-// startAll starts all servers with the same workload.
-func (b *Bench) startAll(ctx context.Context, w workload.Workload, seconds, mib startLimit) (Result, error) {
-	ours := &contender{label: "leeward", program: b.Leeward, workload: w}
-	starters := []*contender{ours}
-	for _, p := range b.Peers {
-		unlimited := p.Name != seconds.peer && p.Name != mib.peer
-		starters = append(starters, &contender{label: p.Name, program: p, workload: w, firstRoundOnly: unlimited})
+// startAll starts all servers with the same workload. Peers that are not named start only once.
+func (b *Bench) startAll(ctx context.Context, w workload.Workload, repeated ...string) (r Result, err error) {
+	starters := b.ownAndRivals(w, peer.Names()...)
+	ours := starters[0]
+	for _, s := range starters[1:] {
+		s.firstRoundOnly = !slices.Contains(repeated, s.label)
 	}
 	if err := b.measureStarts(ctx, starters); err != nil {
-		return Result{}, err
+		return r, err
 	}
 
-	t := table.Table{Heading: []string{"server", "ready s", "leeward ÷ server", "limit", "met",
-		"Pss MiB", "leeward ÷ server", "limit", "met"}}
+	r.Table.Heading = []string{"server", "ready s", "leeward ÷ server", "Pss MiB", "leeward ÷ server"}
 	for _, s := range starters {
-		t.Add(slices.Concat([]string{s.label},
-			seconds.cells(s, s.seconds, ours.seconds, 2), mib.cells(s, s.mib, ours.mib, 0))...)
+		var start, memory string
+		if s != ours {
+			start = r.addFigure("start ÷ "+s.label, figure.Ratios(ours.seconds, s.seconds))
+			memory = r.addFigure("memory ÷ "+s.label, figure.Ratios(ours.mib, s.mib))
+		}
+		r.Table.Add(s.label, figure.Of(s.seconds).Text(2), start, figure.Of(s.mib).Text(0), memory)
 	}
-
-	bad := problems(starters)
-	notes := slices.Concat(bad, seconds.reportUnchecked(starters), mib.reportUnchecked(starters))
-	return Result{Table: t, Bad: bad, Notes: notes}, nil
-}
-
-// limitCells returns two cells: the limit, and whether the median is within it.
-func limitCells(values []float64, limit float64) (string, string) {
-	if len(values) == 0 {
-		return "", ""
-	}
-	return fmt.Sprintf("%g", limit), met(figure.Of(values).Median <= limit)
+	r.addProblems(starters)
+	return r, nil
 }
 
 // database measures how much time and memory a city database adds to the start, compared with the built-in country map.
@@ -158,20 +116,22 @@ func database(ctx context.Context, b *Bench) (Result, error) {
 	if err := b.measureStarts(ctx, starters); err != nil {
 		return Result{}, err
 	}
-	t := table.Table{Heading: []string{"server", "ready s", "Pss MiB", "limit", "met"}}
+
+	var r Result
+	r.Table.Heading = []string{"server", "ready s", "Pss MiB"}
 	for _, s := range starters {
-		t.Add(s.label, figure.Of(s.seconds).Text(2), figure.Of(s.mib).Text(0))
+		r.Table.Add(s.label, figure.Of(s.seconds).Text(2), figure.Of(s.mib).Text(0))
 	}
-	with, without := starters[0], starters[1]
-	if with.problem == "" && without.problem == "" {
-		seconds, mib := differences(with.seconds, without.seconds), differences(with.mib, without.mib)
-		limit, ok := limitCells(seconds, 4)
-		t.Add("leeward: additional seconds", figure.Of(seconds).Text(2), "", limit, ok)
-		limit, ok = limitCells(mib, 40)
-		t.Add("leeward: additional memory", "", figure.Of(mib).Text(0), limit, ok)
+	r.addProblems(starters)
+
+	with, without, last := starters[0], starters[1], starters[len(starters)-1]
+	seconds, mib := differences(with.seconds, without.seconds), differences(with.mib, without.mib)
+	r.Table.Add("leeward: what the database adds", figure.Of(seconds).Text(2), figure.Of(mib).Text(0))
+	r.addFigure("additional MiB", figure.Of(mib))
+	if last.program.Name == gdnsd {
+		r.addFigure("additional time ÷ start of gdnsd", figure.Ratios(seconds, last.seconds))
 	}
-	bad := problems(starters)
-	return Result{Table: t, Bad: bad, Notes: bad}, nil
+	return r, nil
 }
 
 func databaseStarters(b *Bench, dir string, steer peer.Steer) ([]*contender, error) {
@@ -190,7 +150,7 @@ func databaseStarters(b *Bench, dir string, steer peer.Steer) ([]*contender, err
 		{label: "leeward without database", program: b.Leeward, workload: without},
 		{label: "leeward without colos", program: b.Leeward, workload: plain}}
 	for _, p := range b.peers(gdnsd) {
-		theirs, err := w.ForGdnsd(few)
+		theirs, err := w.ForGdnsd(few, "geoip")
 		if err != nil {
 			return nil, err
 		}
@@ -207,9 +167,6 @@ func differences(a, b []float64) []float64 {
 	}
 	return list
 }
-
-// editLimit is the limit for the processor time of an edit.
-var editLimit = limit{[]string{knot}, 0.65}
 
 // editLargeZone measures the processor time for one edited record in the file of a large zone. Leeward also saves the
 // change in its state directory.
@@ -238,12 +195,12 @@ func editLargeZone(ctx context.Context, b *Bench) (Result, error) {
 	}
 
 	seconds := func(s sample) float64 { return s.cpu.Seconds() }
-	t := table.Table{Heading: []string{"server", "CPU s/edit", "leeward ÷ server", "limit", "met"}}
+	var r Result
+	r.Table.Heading = []string{"server", "CPU s/edit", "leeward ÷ server"}
 	for _, c := range contenders {
-		r := comparisonCells(contenders, c, seconds, []limit{editLimit})
-		t.Add(c.label, figure.Of(c.values(seconds)).Text(2), r[0], r[1], r[2])
+		r.Table.Add(c.label, figure.Of(c.values(seconds)).Text(2), r.addRatio("time", contenders[0], c, seconds))
 	}
-	return Result{Table: t, Notes: reportUnchecked(contenders, seconds, []limit{editLimit})}, nil
+	return r, nil
 }
 
 // serveEditable starts a server with a zone file of its own. The caller must stop a contender that is not nil,
@@ -306,16 +263,15 @@ func cpuAtRest(ctx context.Context, s *peer.Server) (time.Duration, error) {
 	}
 }
 
-// Limits for the measurements with the most zones, in seconds of processor time.
-const mostCheck, mostSecondary = 15, 15
-
 // growth measures operations with 100, 1,000 and 10,000 zones. No cost may grow faster than the number of zones.
 func growth(ctx context.Context, b *Bench) (Result, error) {
 	t := table.Table{Heading: []string{"zones", "check s", "start s", "secondary s", "status ms", "metrics ms", "reload ms", "one edit ms"}}
-	for _, zones := range []int{100, 1000, 10_000} {
+	const most = 10_000
+	var costs []time.Duration
+	for _, zones := range []int{100, 1000, most} {
 		b.logf("  %d zones", b.size(zones))
-		costs, err := b.grow(ctx, b.size(zones))
-		if err != nil {
+		var err error
+		if costs, err = b.grow(ctx, b.size(zones)); err != nil {
 			return Result{}, err
 		}
 		cells := []string{fmt.Sprint(b.size(zones))}
@@ -328,8 +284,40 @@ func growth(ctx context.Context, b *Bench) (Result, error) {
 		}
 		t.Add(cells...)
 	}
-	t.Add("limit", fmt.Sprint(mostCheck), "", fmt.Sprint(mostSecondary))
-	return Result{Table: t, Notes: []string{"Processor time of the program that does the work, measured once."}}, nil
+
+	r := Result{Table: t, Notes: []string{"Processor time of the program that does the work, measured once."}}
+	for _, nsd := range b.peers("nsd") {
+		start, err := b.costOfStart(ctx, nsd, b.size(most))
+		if err != nil {
+			return r, err
+		}
+
+		check, secondary := costs[0].Seconds(), costs[2].Seconds()
+		r.addFigure("check ÷ start of nsd", figure.Of([]float64{check / start}))
+		r.addFigure("secondary ÷ start of nsd", figure.Of([]float64{secondary / start}))
+		r.Notes = append(r.Notes, fmt.Sprintf("NSD starts with %d zones in %.2f s.", b.size(most), start))
+	}
+	return r, nil
+}
+
+// costOfStart returns the seconds of processor time in which a peer starts with this number of zones. Each start is
+// short, so it takes the median of several.
+func (b *Bench) costOfStart(ctx context.Context, p *peer.Program, zones int) (float64, error) {
+	w, err := workload.ManyZones(b.newDir("zones"), zones)
+	if err != nil {
+		return 0, err
+	}
+
+	var seconds []float64
+	for range 5 {
+		cost, server, err := b.costOfAnswers(ctx, p, w, b.newDir(p.Name))
+		if err != nil {
+			return 0, err
+		}
+		b.stopServer(server)
+		seconds = append(seconds, cost.Seconds())
+	}
+	return figure.Of(seconds).Median, nil
 }
 
 // grow measures all operations with this number of zones, in the order of the table's columns.

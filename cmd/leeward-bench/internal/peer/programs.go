@@ -261,9 +261,6 @@ func (s *Steer) leeward() string {
 	return b.String()
 }
 
-// Resource is the name of the steered answer in gdnsd's zone files.
-const Resource = "geoip!www"
-
 func gdnsd(s *Site) ([]string, error) {
 	for _, sub := range []string{"run", "state", "zones"} {
 		if err := os.MkdirAll(filepath.Join(s.dir, sub), 0o755); err != nil {

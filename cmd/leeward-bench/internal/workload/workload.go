@@ -155,12 +155,12 @@ func steeredHosts(names int, colos []peer.Colo, policy string) func(w *bufio.Wri
 	}
 }
 
-// ForGdnsd converts a steered zone to gdnsd's format, in a subdirectory.
-func (w Workload) ForGdnsd(names int) (Workload, error) {
+// ForGdnsd converts a steered zone to gdnsd's format, in a subdirectory. The resource www of a plugin answers.
+func (w Workload) ForGdnsd(names int, plugin string) (Workload, error) {
 	w.Site.Zones = filepath.Join(w.Site.Zones, "gdnsd")
 	return w, WriteZone(w.Site.Zones, origin, 1, func(out *bufio.Writer) {
 		for i := range names {
-			fmt.Fprintf(out, "h%d DYNA %s\n", i, peer.Resource)
+			fmt.Fprintf(out, "h%d DYNA %s!www\n", i, plugin)
 		}
 	})
 }
