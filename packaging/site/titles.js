@@ -2,6 +2,7 @@
 // Add one only if the section answers it, and prefer a better heading if no message or page links to the present one.
 "use strict";
 
+/* exported otherTitles */
 const otherTitles = {
   "start/install.html#install-leeward": "download; deb or rpm package; install on Ubuntu, Debian, Fedora or RHEL",
   "start/one-name.html#fail-over-between-two-servers":
