@@ -182,7 +182,8 @@ func (t *answerTable) respondFromTable(a *responder, epoch uint64) (rcode int) {
 }
 
 func (t *answerTable) isFull() bool {
-	return t.keys >= maxTableKeys || cap(t.octets)-len(t.octets) < 3*maxUDP // prepare needs room for two answers, and more
+	const needed = 3 * maxUDP // by prepare: the records twice, and what precedes them
+	return t.keys >= maxTableKeys || cap(t.octets)-len(t.octets) < needed
 }
 
 // The bits in the last octet of a question's key.

@@ -192,8 +192,8 @@ func TestPreparedIsTheReference(t *testing.T) {
 		judged("servers: "+state, w, w.serverFacts(t, state))
 	}
 
-	for _, policy := range []string{"policy=all", "policy=nearest; count=2", "policy=all; empty=closed", "policy=nearest"} {
-		w = worldOfServers(t, "check=tcp://:80; "+policy, "A4 B4 A6 B6")
+	for _, policy := range []string{"all", "nearest; count=2", "all; empty=closed", "nearest"} {
+		w = worldOfServers(t, "check=tcp://:80; policy="+policy, "A4 B4 A6 B6")
 		for _, state := range []string{"", "A4", "A4 B4"} {
 			judged(policy+": "+state, w, w.serverFacts(t, state))
 		}
@@ -235,7 +235,8 @@ func TestPreparedAnswerServesAllRegions(t *testing.T) {
 	s, w := newTwoServers(t), newWorld(t)
 	s.publish(w.server.View())
 
-	for name, want := range map[string]int{"all.steer.example.": 1, "failover.steer.example.": 1, "www.example.com.": 3} {
+	keys := map[string]int{"all.steer.example.": 1, "failover.steer.example.": 1, "www.example.com.": 3}
+	for name, want := range keys {
 		before := s.prepared.keys
 		for id := range uint16(12) {
 			client := netip.MustParseAddr([]string{"133.11.0.1", "81.2.69.1"}[id%2])

@@ -71,10 +71,11 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 	return err
 }
 
-// measure runs benchmarks and prints their results. It returns tool.ErrBad if a server lost queries or answered wrongly,
-// or if a figure exceeds its limit.
+// measure runs benchmarks and prints their results. It returns tool.ErrBad if a server lost queries or answered
+// wrongly, or if a figure exceeds its limit.
 func measure(
-	ctx context.Context, bench *benchmark.Bench, benchmarks []benchmark.Benchmark, targets []limits.Target, out io.Writer,
+	ctx context.Context, bench *benchmark.Bench, benchmarks []benchmark.Benchmark,
+	targets []limits.Target, out io.Writer,
 ) error {
 	var all limits.Checks
 	var bad []string
@@ -181,7 +182,7 @@ func printMachine(out io.Writer, bench *benchmark.Bench) {
 	t.Print(out)
 
 	if bench.Small {
-		fmt.Fprintln(out, "\n--small uses a hundredth of the data. The headings are for a full run, and no limit is checked.")
+		fmt.Fprintln(out, "\n--small uses a hundredth of the data that the headings name. No limit is checked.")
 	}
 }
 

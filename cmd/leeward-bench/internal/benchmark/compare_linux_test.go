@@ -35,7 +35,8 @@ func TestCompared(t *testing.T) {
 	lost := contenderWithCost("knot", 1, 1)
 	lost.problem = "5 of 10 queries lost"
 	all := []*contender{
-		contenderWithCost("leeward", 12, 24), contenderWithCost("nsd", 10, 20), contenderWithCost("gdnsd", 11, 30), lost,
+		contenderWithCost("leeward", 12, 24), contenderWithCost("nsd", 10, 20),
+		contenderWithCost("gdnsd", 11, 30), lost,
 	}
 
 	var r Result

@@ -14,7 +14,7 @@ import (
 //
 // A hypervisor can stop a virtual processor for 100 ms. The queue of a virtual card or of a socket holds only about
 // 256 queries, so any server would lose the rest. A timer of perf_event_open(2) therefore interrupts that processor,
-// and writes a record. It goes on when the server hangs, so the load pauses for the processor, but never for the server.
+// and writes a record. It goes on when the server hangs, so the load never waits for the server itself.
 //
 // A thread could not do this job: each time it wakes, the scheduler chooses again, which shortens the server's latency.
 type pulse struct {
