@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -79,9 +80,15 @@ func statusPage(t *testing.T) (lines []string) {
 // packages returns the names, users, directories and ports that installations rely on. They come from the package, the container image
 // and the alerts.
 func packages(t *testing.T) (lines []string) {
+	// The lists of earlier releases name the files that had these values then.
+	asReleased := strings.NewReplacer(
+		"../Dockerfile", "container/Containerfile",
+		"nfpm.yaml name:", "debian/control Package:",
+	)
+
 	for file, pattern := range map[string]string{
 		"../Dockerfile":                `(?m)^(?:USER|VOLUME|STOPSIGNAL|ENTRYPOINT) .*|\d+/(?:udp|tcp)\b`,
-		"debian/control":               `(?m)^Package: .*`,
+		"nfpm.yaml":                    `(?m)^name: .*`,
 		"prometheus/leeward.rules.yml": `alert: \w+`,
 		"systemd/leeward.service":      `(?m)^(?:Type|User|Group|\w+Directory|\w+DirectoryMode)=.*`,
 		"systemd/leeward-xdp.socket":   `(?m)^Listen\w+=.*`,
@@ -92,7 +99,7 @@ func packages(t *testing.T) (lines []string) {
 			t.Fatal(err)
 		}
 		for _, found := range regexp.MustCompile(pattern).FindAllString(string(text), -1) {
-			lines = append(lines, file+" "+found)
+			lines = append(lines, asReleased.Replace(file+" "+found))
 		}
 	}
 	return lines
