@@ -143,7 +143,9 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 		choice.Settled, a.scope = false, max(a.scope, a.query.edns.subnet.source)
 	}
 
-	byRegion := regional && reach.Spans() || view.Map.Avoids() && reach.InColos()
+	byDistance := regional && reach.Spans()
+	byDetour := view.Map.Avoids() && reach.InColos()
+	byRegion := byDistance || byDetour
 	if a.ahead != nil {
 		a.ahead.differ = a.ahead.differ || traits&steering.TraitLocation != 0 || provisional
 		a.ahead.noteRegion(byRegion, choice)
