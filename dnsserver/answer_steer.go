@@ -144,7 +144,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	}
 
 	byDistance := regional && reach.Spans()
-	byDetour := view.Map.Avoids() && reach.InColos()
+	byDetour := reach.InColos() && view.Map.Avoids()
 	byRegion := byDistance || byDetour
 	if a.ahead != nil {
 		a.ahead.differ = a.ahead.differ || traits&steering.TraitLocation != 0 || provisional
