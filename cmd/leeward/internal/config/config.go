@@ -422,9 +422,11 @@ type StatusPage struct {
 	Listen    netip.AddrPort // the zero value: off
 	URL       string         // public URL; ends in a slash
 	Title     string
-	Upstreams bool // show upstreams by name
-	Colos     bool // show colos by name
-	Reasons   bool // show the reasons of drains
+	Logo      string // URL of an image; "": none
+	Message   string // from the operator to visitors; "": none
+	Upstreams bool   // show upstreams by name
+	Colos     bool   // show colos by name
+	Reasons   bool   // show the reasons of drains
 	Services  []PublicService
 }
 

@@ -76,6 +76,11 @@ func line() kind {
 	})
 }
 
+// paragraphs accepts text with any number of lines, and removes the space around it.
+func paragraphs() kind {
+	return textual("text", anyText, func(text string) (string, error) { return strings.TrimSpace(text), nil })
+}
+
 // identifier accepts text that is not empty and has neither spaces nor control characters.
 func identifier() kind {
 	return textual("name", anyText, func(text string) (string, error) {

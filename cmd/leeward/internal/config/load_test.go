@@ -200,7 +200,15 @@ func TestFull(t *testing.T) {
 		Log:   Log{Level: slog.LevelInfo, Format: "json", Queries: LogQueries{Sample: 1000, Most: 5, Client: "whole"}},
 		Dnstap: Dnstap{To: Destination{"unix", "/run/dnstap.sock"}, Queries: true, Responses: false, Sample: 10, Identity: "ams-1",
 			Version: "leeward 1.2.3", Buffer: 1 << 20},
-		StatusPage: StatusPage{Listen: netip.MustParseAddrPort("192.0.2.53:8080"), URL: "https://status.example.com/", Title: "Example", Colos: true, Reasons: true},
+		StatusPage: StatusPage{
+			Listen:  netip.MustParseAddrPort("192.0.2.53:8080"),
+			URL:     "https://status.example.com/",
+			Title:   "Example",
+			Logo:    "https://cdn.example.net/logo.png",
+			Message: "Sorry.\nWe are back at noon.",
+			Colos:   true,
+			Reasons: true,
+		},
 		Process: Process{Grace: 10 * time.Second, User: "dns", Named: true, Hooks: Hooks{Ready: []string{"/usr/local/bin/announce", "up"},
 			Unready: []string{"/usr/local/bin/announce", "down"}, Timeout: 5 * time.Second}},
 	}

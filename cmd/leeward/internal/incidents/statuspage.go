@@ -47,10 +47,21 @@ func (p *StatusPage) Run(ctx context.Context, r *Recorder, history func(uptime.Q
 		plans := util.Filter(r.opts.Cluster.Overrides(), func(o steering.Override) bool {
 			return o.Stage == steering.Planned
 		})
-		err := p.Publish(statuspage.Options{Title: c.Title, URL: c.URL, Network: cfg.Network, Named: c.Colos,
-			Upstreams: c.Upstreams, Reasons: c.Reasons, Services: p.services(cfg, history, effects),
-			Levels: levelsOf(r.Open(effects)), Private: p.privateHost, Plans: plans}, r.Log())
-		if err != nil {
+		options := statuspage.Options{
+			Title:     c.Title,
+			Logo:      c.Logo,
+			Message:   c.Message,
+			URL:       c.URL,
+			Network:   cfg.Network,
+			Named:     c.Colos,
+			Upstreams: c.Upstreams,
+			Private:   p.privateHost,
+			Reasons:   c.Reasons,
+			Services:  p.services(cfg, history, effects),
+			Levels:    levelsOf(r.Open(effects)),
+			Plans:     plans,
+		}
+		if err := p.Publish(options, r.Log()); err != nil {
 			p.log.Error("cannot update the status page", "error", err)
 		}
 		if util.Sleep(ctx, pageEvery) != nil {

@@ -126,6 +126,10 @@ status_page:
   listen: 192.0.2.53:8080           # absent: off
   url: https://status.example.com
   title: Example
+  logo: https://cdn.example.net/logo.png
+  message: |
+    Sorry.
+    We are back at noon.
   upstreams: false
   colos: true
   reasons: true

@@ -1,6 +1,7 @@
 // Package statuspage is the status page for customers: HTML without scripts, JSON and feeds.
 //
-// All texts come from this package. Texts of nodes and operators stay private, except reasons of drains, if configured.
+// All texts come from this package or from the page's settings. Other texts of nodes and operators stay private, except
+// reasons of drains, if configured.
 // Apart from the effect and the history of services, the page depends only on the configuration, the plans and the
 // incidents, so it is the same on all nodes. It is rendered once per change, and served from memory.
 package statuspage
@@ -23,6 +24,8 @@ import (
 // Options configure the content of the page.
 type Options struct {
 	Title     string
+	Logo      string // URL of an image; "": none
+	Message   string // from the operator to visitors; "": none
 	URL       string // public address of the page
 	Network   *steering.Network
 	Named     bool                   // show colos by name
@@ -64,6 +67,8 @@ type page struct {
 	State     state            `json:"state"` // well, maintenance, disturbed, no-data
 	Level     string           `json:"level"` // as in api.Effect
 	Summary   string           `json:"summary"`
+	Message   string           `json:"message,omitempty"`
+	Logo      string           `json:"-"`
 	Updated   time.Time        `json:"updated"` // last change; zero: none yet
 	Services  []publicService  `json:"services"`
 	Colos     []coloState      `json:"colos"`
@@ -94,6 +99,8 @@ type publicIncident struct {
 
 func newPage(o Options, log *incident.Log) *page {
 	p := &page{Title: o.Title, URL: o.URL, State: well, Colos: []coloState{}, Incidents: []publicIncident{}}
+	p.Logo, p.Message = o.Logo, o.Message
+
 	host := "localhost"
 	if u, err := url.Parse(o.URL); err == nil && u.Hostname() != "" {
 		host = u.Hostname()

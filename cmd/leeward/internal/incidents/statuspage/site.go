@@ -41,11 +41,15 @@ type file struct {
 	body    []byte
 	tag     string // ETag (RFC 9110 section 8.8.3)
 	changed time.Time
+	images  bool // the file is a page that shows images from other sites
 }
 
 const (
 	refresh      = "30" // seconds after which browsers reload the page
 	cacheControl = "public, max-age=10"
+
+	securityPolicy = "default-src 'none'; style-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+	imagePolicy    = "; img-src http: https:" // not only the logo's host, which may redirect
 )
 
 // Publish renders the page for the incidents, in all formats.
@@ -58,11 +62,13 @@ func (s *Site) Publish(o Options, log *incident.Log) error {
 		if err != nil {
 			return fmt.Errorf("status page, %s: %w", path, err)
 		}
-		files[path] = file{kind: kinds[path], body: body, changed: p.Updated}
+		files[path] = file{kind: kinds[path], body: body, changed: p.Updated, images: path == "/" && o.Logo != ""}
 	}
+
+	changesWithoutIncident := len(p.Services)+len(o.Levels)+len(p.Planned) > 0 || o.Message != ""
 	for path, f := range files {
-		if len(p.Services)+len(o.Levels)+len(p.Planned) > 0 { // these change without an incident, so only the ETag can tell
-			f.changed = time.Time{}
+		if changesWithoutIncident {
+			f.changed = time.Time{} // only the ETag can tell
 		}
 		sum := sha256.Sum256(f.body)
 		f.tag = fmt.Sprintf(`"%x"`, sum[:8])
@@ -117,7 +123,7 @@ func xmlOf(feed any) ([]byte, error) {
 // ServeHTTP serves the page that was published last.
 func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
-	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
+	h.Set("Content-Security-Policy", securityPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
@@ -135,6 +141,9 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		http.Error(w, "page not found", http.StatusNotFound)
 		return
+	}
+	if f.images {
+		h.Set("Content-Security-Policy", securityPolicy+imagePolicy)
 	}
 	h.Set("Content-Type", f.kind)
 	h.Set("Cache-Control", cacheControl)

@@ -77,6 +77,44 @@ func TestRequests(t *testing.T) {
 	}
 }
 
+func TestMessageAndLogo(t *testing.T) {
+	var s Site
+	get := func(o Options, path string) *httptest.ResponseRecorder {
+		if err := s.Publish(o, incident.Fold(outage(false))); err != nil {
+			t.Fatal(err)
+		}
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		return w
+	}
+
+	o := options()
+	plain := get(o, "/")
+	if strings.Contains(plain.Header().Get("Content-Security-Policy"), "img-src") {
+		t.Error("a page without a logo may load images")
+	}
+
+	o.Message, o.Logo = "Back at <b>noon</b>.\nSorry!", `https://cdn.example.net/logo.png?a="b"`
+	page := get(o, "/")
+	for _, want := range []string{
+		"Back at &lt;b&gt;noon&lt;/b&gt;.\nSorry!",
+		`<img src="https://cdn.example.net/logo.png?a=%22b%22" alt="">`,
+	} {
+		if !strings.Contains(page.Body.String(), want) {
+			t.Errorf("the page lacks %s", want)
+		}
+	}
+	if !strings.Contains(page.Header().Get("Content-Security-Policy"), "img-src http: https:") {
+		t.Error("browsers would block the logo")
+	}
+	if page.Header().Get("Last-Modified") != "" {
+		t.Error("caches would miss a new message")
+	}
+	if !strings.Contains(get(o, "/incidents.json").Body.String(), `"message": "Back at`) {
+		t.Error("the JSON lacks the message")
+	}
+}
+
 // python is the Python interpreter that Debian's packages use. The first interpreter in PATH may be another one.
 const python = "/usr/bin/python3"
 
