@@ -25,7 +25,19 @@ export function bucketTime({ start, step_seconds: step }, i) {
 const states = [['down', 'bad', 'down'], ['degraded', 'warn', 'at risk'], ['drained', 'drained', 'drained'],
   ['well', 'good', 'up']]
 
-// bar draws a series of a history. Each bucket has the colour of its worst state.
+export const isEmpty = bucket => states.every(([key]) => !bucket[key])
+
+// isYoung reports whether series of 24 hours have no data before their last hour.
+export const isYoung = all => all.every(series => series.buckets.slice(0, -2).every(isEmpty))
+
+// shortestPeriod returns the shortest end of an hour's history that has all the data of some series.
+export function shortestPeriod(history, all) {
+  const covers = minutes => all.every(series => series.buckets.slice(0, -minutes).every(isEmpty))
+  const minutes = [5, 15, 30].find(covers) ?? 60
+  return { words: `${minutes} minutes`, history: { ...history, first: 60 - minutes } }
+}
+
+// bar draws a series of a history, from the bucket history.first on. Each bucket has the colour of its worst state.
 export function bar(history, series) {
   const tick = (bucket, i) => {
     const present = states.filter(([key]) => bucket[key] > 0)
@@ -34,7 +46,7 @@ export function bar(history, series) {
   }
   const down = series.buckets.reduce((sum, bucket) => sum + bucket.down, 0)
   const words = down ? `down for ${duration(1000 * down)}` : series.uptime === null ? 'no data' : 'never down'
-  return h('div', { class: 'bar', role: 'img', 'aria-label': words }, series.buckets.map(tick))
+  return h('div', { class: 'bar', role: 'img', 'aria-label': words }, series.buckets.map(tick).slice(history.first))
 }
 
 // barKey returns the ends of a bar's time, and the meaning of its colours.

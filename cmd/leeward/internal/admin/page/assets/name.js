@@ -1,7 +1,9 @@
 // The page of a steered name: its targets, where its clients go, their past, and the answer that a client would get.
 
 import { h } from './dom.js'
-import { bar, barKey, bucketTime, lineChart, maxLines, milliseconds, uptime } from './charts.js'
+import {
+  bar, barKey, bucketTime, isEmpty, isYoung, lineChart, maxLines, milliseconds, shortestPeriod, uptime,
+} from './charts.js'
 import { drainOrEnd } from './drain.js'
 import { levels } from './effect.js'
 import { explainCard } from './explain.js'
@@ -25,9 +27,8 @@ export function namePage({ item, query }) {
   const health = { ...name.health, level: name.level }
   const days = { words: '30 days', history: historyOf(name, '30d') }
   const hours = { words: '24 hours', history: historyOf(name, '24h') }
-  const isYoung = hours.history?.series.buckets.slice(0, -2).every(isEmpty)
-  const span = query.span ?? (isYoung ? '1h' : '24h')
-  const period = span === '1h' ? { words: '60 minutes', history: historyOf(name, '1h') } : span === '30d' ? days : hours
+  const span = query.span ?? (hours.history && isYoung([hours.history.series]) ? '1h' : '24h')
+  const period = span === '1h' ? lastHour(name, { whole: query.span === '1h' }) : span === '30d' ? days : hours
   const type = query.type ?? (name.health.types[0] === 'AAAA' ? 'AAAA' : 'A')
   const onMap = may('operate') && name.targets.some(t => t.colo) && !name.health.by_host
   const wasHit = i => i.names?.some(rrset => rrset.startsWith(`${name.name} `))
@@ -36,7 +37,7 @@ export function namePage({ item, query }) {
     title: withoutDot(name.name),
     badges: nameBadge(health),
     about: ['Zone ', link('zones', name.zone)],
-    actions: tabs('span', [['1h', '1 hour'], ['24h', '24 hours'], ['30d', '30 days']], span),
+    actions: tabs('span', [['1h', '1 hour'], ['24h', '24 hours'], ['30d', '30 days']], period.history?.first ? '' : span),
     body: [
       consequence(health),
       card({ title: 'Targets', note: `with the answers of ${thisNode()} in the last ${period.words}` },
@@ -59,9 +60,13 @@ function historyOf(name, span) {
   return { ...data, series, targets: new Map(targets.map(t => [t.target, { ...t.history, answers: t.answers }])) }
 }
 
-const thisNode = () => world.status.node || 'this node'
+// lastHour returns the period of the last hour: all of it, or only the part that has data.
+function lastHour(name, { whole }) {
+  const history = historyOf(name, '1h')
+  return whole || !history ? { words: '60 minutes', history } : shortestPeriod(history, [history.series])
+}
 
-const isEmpty = bucket => !(bucket.well + bucket.degraded + bucket.down + bucket.drained)
+const thisNode = () => world.status.node || 'this node'
 
 const total = counts => counts.reduce((sum, n) => sum + n, 0)
 

@@ -1,7 +1,7 @@
 // The list of steered names, the worst first.
 
 import { h } from './dom.js'
-import { bar, uptime } from './charts.js'
+import { bar, isYoung, shortestPeriod, uptime } from './charts.js'
 import { levelBadge } from './effect.js'
 import { coloLink } from './links.js'
 import { href, link, queryOf } from './route.js'
@@ -22,10 +22,20 @@ export function namesPage() {
 export const nameBadge = ({ health, level }) =>
   (level === 'ok' && health === 'unknown' ? verdict(health) : levelBadge(level))
 
-// nameTable lists names with their health, and their last 24 hours.
+// periodOf returns the last 24 hours of some names, or a shorter period if all their data is from the last hour.
+function periodOf(names) {
+  const historyOf = span =>
+    load(`v1/history${queryOf({ name: names.map(n => n.name), span })}`, { slot: `history ${span}` })?.data
+  const seriesOf = history => history.names.map(n => n.history)
+
+  const day = names.length > 0 ? historyOf('24h') : null
+  const hour = day?.names?.length && isYoung(seriesOf(day)) ? historyOf('1h') : null
+  return hour?.names ? shortestPeriod(hour, seriesOf(hour)) : { words: '24 hours', history: day }
+}
+
+// nameTable lists names with their health, and their recent uptime.
 export function nameTable(names) {
-  const path = `v1/history${queryOf({ name: names.map(n => n.name), span: '24h' })}`
-  const history = names.length > 0 ? load(path, { slot: 'history' })?.data : null
+  const { words, history } = periodOf(names)
   const past = new Map(history?.names?.map(n => [n.name, n]))
   const series = n => past.get(n.name)?.history
 
@@ -38,7 +48,7 @@ export function nameTable(names) {
       { head: 'Name', cell: n => link('names', n.name) },
       { head: 'State', class: 'plain', cell: nameBadge },
       { head: 'Targets', class: 'wide plain links', cell: targets },
-      { head: 'Last 24 hours', class: 'history plain', cell: n => series(n) && bar(history, series(n)) },
+      { head: `Last ${words}`, class: 'history plain', cell: n => series(n) && bar(history, series(n)) },
       { head: 'Uptime', class: 'number plain', cell: n => series(n) && uptime(series(n)) },
     ],
   })

@@ -122,7 +122,16 @@ export async function failures() {
   await reaches('moved', 'warn', 'moved')
   await incidentSays('moved', 'Clients have moved')
 
-  await go('names/www.example.com')
+  // The bars of a new node begin with a short period. A click shows the whole hour.
+  for (const address of ['names', 'names/www.example.com']) {
+    await go(address)
+    await until(async () => {
+      const table = page.locator('table:has(.bar)')
+      const pieces = await table.locator('.bar').first().locator('i').count()
+      assert.ok([5, 15].includes(pieces), `${address}: a bar has ${pieces} pieces`)
+      assert.ok((await table.textContent()).includes(`Last ${pieces} minutes`))
+    })
+  }
   await page.getByRole('link', { name: '1 hour' }).click()
   await has(page, '.tall .bar i:nth-child(60)')
   await has(page, '.tall .bar i.bad')

@@ -19,7 +19,8 @@ export async function traffic() {
   await has(page, target(primary), /primary.*down/)
   await has(page, target(standby), /standby.*serving/)
   await lacks(page, `${target(primary)} :text("serving")`)
-  await has(page, '[aria-label="Answers in the last 60 minutes"]') // a new node has no longer history
+  // A new node has no longer history.
+  await has(page, '[aria-label="Answers in the last 5 minutes"], [aria-label="Answers in the last 15 minutes"]')
 
   const [before, ofPrimary] = [await answersOf(standby), await answersOf(primary)]
   for (let i = 0; i < 25; i++) await dig('www.example.com', 'A')
