@@ -63,6 +63,8 @@ func (p Program) Run(ctx context.Context) (output string, err error) {
 		}()
 	}
 	err = cmd.Run()
+	reapGroup(cmd)
+
 	output = kept.text()
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
