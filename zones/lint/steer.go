@@ -26,6 +26,7 @@ func (c *check) checkSteered(s *zones.RRset) {
 	addrs := s.Addrs()
 	_, reach := c.src.Network.Reach(addrs, nil)
 	if reach == nil {
+		c.checkUnsteered(s)
 		return
 	}
 
@@ -45,9 +46,7 @@ func (c *check) checkSteered(s *zones.RRset) {
 	reach = served.Reach()
 	for i, a := range addrs {
 		if c.src.Network.UplinkOf(a) == steering.NoUplink {
-			c.addFinding(rule{"steer-outside", Warning,
-				"probably it is mistyped, or its prefix is missing in the configuration",
-				"correct it, or add its prefix to an uplink"},
+			c.addFinding(outsideRule("correct it, or add its prefix to an uplink"),
 				s, i, "%s is in no uplink, so it is never served while the other addresses are steered", a)
 		}
 	}
@@ -57,6 +56,40 @@ func (c *check) checkSteered(s *zones.RRset) {
 		return // the policy chooses the colos
 	}
 	c.steeredSets = append(c.steeredSets, steeredRRset{s, c.colosOf(reach)})
+}
+
+func outsideRule(advice string) rule {
+	return rule{"steer-outside", Warning, "probably it is mistyped, or its prefix is missing in the configuration", advice}
+}
+
+// checkUnsteered reports an RRset that is served as written, because only one of its servers is in an uplink.
+func (c *check) checkUnsteered(s *zones.RRset) {
+	served := c.servedRRset(s.Owner, s.Type)
+	if served == nil || served.Reach() != nil || c.isExempt(s.Owner) {
+		return
+	}
+
+	addrs := s.Addrs()
+	isInside := func(a netip.Addr) bool { return c.src.Network.UplinkOf(a) != steering.NoUplink }
+	if !slices.ContainsFunc(addrs, isInside) {
+		return
+	}
+	for i, a := range addrs {
+		if !isInside(a) {
+			c.addFinding(outsideRule("correct it, or add its prefix to an uplink; if it is right, set policy=none"),
+				s, i, "%s is in no uplink, so the name has no failover: all its addresses are served unchecked", a)
+		}
+	}
+}
+
+// isExempt reports whether the nearest policy at or above a name has policy=none.
+func (c *check) isExempt(owner zones.Name) bool {
+	for name := owner.Lower(); len(name) > 0; name = name[1+int(name[0]):] {
+		if policy := c.zone.SetAt(steerLabel+name, dns.TypeTXT); policy != nil {
+			return exemption.MatchString(joinedText(policy, 0))
+		}
+	}
+	return false
 }
 
 // steeredRRset is a steered RRset and the colos in which it has addresses.

@@ -43,6 +43,11 @@ func TestSteered(t *testing.T) {
 			`steer-families: 9: "www": the name has A records in iad, nrt, but no AAAA records there`},
 		{"mistyped", "www" + all + " A 192.0.3.10\n",
 			`steer-outside: 12: "www": 192.0.3.10 is in no uplink, so it is never served while the other addresses are steered`},
+		{"mistyped, so that one colo is left", "www A 192.0.2.10\n A 192.0.3.74\n",
+			`steer-outside: 10: "www": 192.0.3.74 is in no uplink, so the name has no failover: ` +
+				"all its addresses are served unchecked"},
+		{"the same on purpose", "www A 192.0.2.10\n A 192.0.3.74\n_steer TXT \"v=steer1; policy=none\"\n", ""},
+		{"all outside", "www A 192.0.3.10\n A 192.0.3.74\n", ""},
 		{"by its policy in fewer colos", "www" + all + "api" + all + "shop A 192.0.2.10\n A 192.0.2.74\n_steer.shop TXT \"v=steer1; policy=all\"\n", ""},
 		{"by its policy as written", "www" + all + " A 192.0.3.10\n_steer.www TXT \"v=steer1; policy=none\"\n", ""},
 		{"mistyped beside a policy", "www" + all + " A 192.0.3.10\n_steer TXT \"v=steer1; policy=spread\"\n",
