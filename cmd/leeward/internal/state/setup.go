@@ -39,9 +39,14 @@ type Setup struct {
 
 // Open reads the stage, or chooses the first. Call it before the dynamic records are opened.
 func (s *Setup) Open(d Directory, node string, c *config.Cluster) error {
-	if s.disk, s.node = d, node; c == nil || len(c.Nodes) < 2 {
+	s.disk, s.node = d, node
+	if c == nil || len(c.Nodes) == 0 {
 		return nil
 	}
+	if len(c.Nodes) == 1 {
+		return s.keepName(c.Nodes[0])
+	}
+
 	kept, err := load[string](d, setupFile)
 	if _, used := os.Stat(d.Dynamic()); kept != nil || !os.IsNotExist(used) || c.FirstToken == [32]byte{} {
 		s.stage.Store(append(kept, Unknown)[0])
@@ -55,6 +60,14 @@ func (s *Setup) Open(d Directory, node string, c *config.Cluster) error {
 		return s.Enter(Empty)
 	}
 	return s.Enter(Waiting)
+}
+
+// keepName stores the name of the only node, so that it finds its entry even if it starts before it has its address.
+func (s *Setup) keepName(only config.ListedNode) error {
+	if only.Name != s.node || s.disk.NodeName() != "" {
+		return nil
+	}
+	return create(s.disk, setupFile, []string{Unknown, s.node})
 }
 
 // Is reports whether the set-up is at one of these stages.
