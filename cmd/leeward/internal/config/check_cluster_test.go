@@ -172,3 +172,22 @@ cluster: {listen: "127.0.0.1:7000", nodes: [{name: a, addresses: [192.0.2.1, "20
 		}
 	}
 }
+
+func TestFollowOfAnUnlistedNode(t *testing.T) {
+	for _, row := range []struct {
+		follow, more string
+		warns        bool
+	}{
+		{"b", "", false},
+		{"typo", "", true},
+		{"hidden", "  join: ['192.0.2.9:7000']\n", false},
+	} {
+		text := strings.Replace(listedCluster, "directory: zones", "follow: ["+row.follow+"]", 1) + row.more
+		c, _ := mustLoad(t, "leeward.yaml", text, nil)
+
+		warns := strings.Contains(strings.Join(c.Warnings, "\n"), "cluster.nodes has no node")
+		if warns != row.warns {
+			t.Errorf("%+v: warnings %q", row, c.Warnings)
+		}
+	}
+}

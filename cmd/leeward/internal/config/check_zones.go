@@ -76,6 +76,15 @@ func (k checker) secondaries() {
 	}
 }
 
+// isUnlisted reports whether cluster.nodes lists all nodes, but none with this name.
+func (k checker) isUnlisted(name string) bool {
+	c := k.c.Cluster
+	if c == nil || len(c.Nodes) == 0 || k.isSet("cluster.join") {
+		return false
+	}
+	return !slices.ContainsFunc(c.Nodes, func(n ListedNode) bool { return n.Name == name })
+}
+
 func (k checker) follow() {
 	z := k.c.Zones
 	if len(z.Follow) == 0 || !k.clean("zones.follow", "cluster") {
@@ -87,6 +96,9 @@ func (k checker) follow() {
 	for i, name := range z.Follow {
 		if slices.Contains(z.Follow[:i], name) {
 			k.badKey(item("zones.follow", i), "%q is listed twice", name)
+		}
+		if k.isUnlisted(name) {
+			k.warnKey(item("zones.follow", i), "cluster.nodes has no node %q: check the name, or no zones come from it", name)
 		}
 	}
 

@@ -4,17 +4,15 @@ import (
 	"encoding/json"
 	"regexp"
 	"strings"
-
-	"leeward/internal/util"
 )
 
-// schema is a part of a JSON Schema. It uses draft 7, which editors support best.
+// schema is a part of a JSON Schema. It uses draft 7, which editors support best. It has no defaults: editors would
+// insert them without quotes, and for keys that exclude each other.
 type schema struct {
 	Draft       string `json:"$schema,omitempty"`
 	Title       string `json:"title,omitempty"`
 	Description string `json:"description,omitempty"`
 	Type        any    `json:"type,omitempty"` // a name, or a list of names
-	Default     any    `json:"default,omitempty"`
 
 	Enum         []string `json:"enum,omitempty"`
 	Minimum      any      `json:"minimum,omitempty"`
@@ -59,7 +57,7 @@ func numberSchema(name string, low, high int64) schema {
 		Type:         []string{name, "string"},
 		Minimum:      low,
 		Maximum:      high,
-		Pattern:      `^[0-9]+(_[0-9]+)+$`,
+		Pattern:      `^[-+]?[0-9]+(_[0-9]+)+(\.[0-9_]*)?$`,
 		PatternError: "Expected a number, without quotes or a unit.",
 	}
 }
@@ -80,7 +78,6 @@ func (k key) schema() schema {
 	}
 
 	s.Description = k.help()
-	s.Default = jsonValue(k.fallback)
 	return s
 }
 
@@ -118,13 +115,4 @@ func (k key) meaning() string {
 		})
 	}
 	return meaning
-}
-
-// jsonValue converts the fallback of a key for package json.
-func jsonValue(fallback any) any {
-	items, isList := fallback.(list)
-	if !isList {
-		return fallback
-	}
-	return append([]any{}, util.Map(items, func(n *node) any { return n.value })...) // [], never null
 }

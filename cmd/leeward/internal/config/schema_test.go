@@ -67,8 +67,8 @@ func TestSchemaAgreesWithWalker(t *testing.T) {
 		if part.Description == "" {
 			t.Errorf("%s has no description", path)
 		}
-		if part.Default != nil && part.Validate(*part.Default) != nil {
-			t.Errorf("%s: the schema refuses its default", path)
+		if part.Default != nil {
+			t.Errorf("%s has a default, which editors would insert", path)
 		}
 
 		for _, value := range values {
