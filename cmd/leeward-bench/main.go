@@ -17,17 +17,18 @@ func main() { os.Exit(tool.Run(rootCommand(), os.Args[1:], os.Stdout, os.Stderr)
 
 // settings are the flags.
 type settings struct {
-	rounds     int     // 0: as each benchmark prefers
-	seconds    float64 // the same
-	only       []string
-	peers      []string
-	leeward    string
-	database   string
-	serverCPUs []int
-	loadCPU    int
-	small      bool
-	keep       bool
-	list       bool
+	rounds       int     // 0: as each benchmark prefers
+	seconds      float64 // the same
+	only         []string
+	peers        []string
+	choosesPeers bool // so limits that need other peers may stay unchecked
+	leeward      string
+	database     string
+	serverCPUs   []int
+	loadCPU      int
+	small        bool
+	keep         bool
+	list         bool
 }
 
 func rootCommand() *cobra.Command {
@@ -47,7 +48,8 @@ latency and lost queries. All addresses are on loopback or, for the benchmark xd
 nothing leaves the host.
 
 Exit codes: 0 no limit was exceeded, even if goals were missed; 1 a limit was exceeded, or a server lost or refused
-queries, or answered wrongly; 2 wrong usage, or this host cannot run it.`,
+queries, or answered wrongly; 2 wrong usage, or this host cannot run it or check all limits. With --peers, limits may stay
+unchecked.`,
 		Example: `  leeward-bench --list
   leeward-bench
   leeward-bench static steered --rounds 3 --seconds 1
@@ -64,6 +66,8 @@ queries, or answered wrongly; 2 wrong usage, or this host cannot run it.`,
 			if noRounds || noTime {
 				return errors.New("--rounds and --seconds must be positive")
 			}
+
+			set.choosesPeers = cmd.Flags().Changed("peers")
 			return runBenchmarks(cmd.Context(), set, append(set.only, names...), cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}

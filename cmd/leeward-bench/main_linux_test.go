@@ -123,16 +123,16 @@ func TestLimitsDecideTheExitCode(t *testing.T) {
 		rounds []float64
 		bad    []string
 		small  bool
-		fails  bool
+		want   error
 		says   string
 	}{
 		{name: "goal met", rounds: []float64{1}, says: "1 kept, 0 exceeded, 0 not checked. Goals: 1 met, 0 missed"},
 		{name: "as released", rounds: []float64{1.25}, says: "0 exceeded, 0 not checked. Goals: 0 met, 1 missed"},
 		{name: "one slow round", rounds: []float64{1.2, 9, 1.2}, says: "1 kept"},
-		{name: "slower", rounds: []float64{1.35}, fails: true, says: "one, time is 1.35, and the limit is 1.30"},
-		{name: "no peer", says: "0 kept, 0 exceeded, 1 not checked. Goals: 0 met, 0 missed"},
+		{name: "slower", rounds: []float64{1.35}, want: tool.ErrBad, says: "one, time is 1.35, and the limit is 1.30"},
+		{name: "no peer", want: errUnchecked, says: "0 kept, 0 exceeded, 1 not checked. Goals: 0 met, 0 missed"},
 		{name: "small data", rounds: []float64{1.35}, small: true, says: "0 kept, 0 exceeded, 1 not checked"},
-		{name: "lost queries", rounds: []float64{1}, bad: []string{"5 lost"}, fails: true, says: "one: 5 lost"},
+		{name: "lost queries", rounds: []float64{1}, bad: []string{"5 lost"}, want: tool.ErrBad, says: "one: 5 lost"},
 	} {
 		run := func(context.Context, *benchmark.Bench) (benchmark.Result, error) {
 			return benchmark.Result{Figures: map[string]figure.Spread{"time": figure.Of(row.rounds)}, Bad: row.bad}, nil
@@ -141,7 +141,7 @@ func TestLimitsDecideTheExitCode(t *testing.T) {
 
 		var out strings.Builder
 		err := measure(t.Context(), bench, []benchmark.Benchmark{{Name: "one", Run: run}}, targets, &out)
-		if errors.Is(err, tool.ErrBad) != row.fails || !strings.Contains(out.String(), row.says) {
+		if !errors.Is(err, row.want) || !strings.Contains(out.String(), row.says) {
 			t.Errorf("%s: error %v, want %q in:\n%s", row.name, err, row.says, out.String())
 		}
 	}

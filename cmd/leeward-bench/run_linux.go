@@ -65,14 +65,20 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 		Peers: peers, Leeward: peer.Leeward(set.leeward),
 		ServerCPUs: set.serverCPUs, LoadCPU: set.loadCPU, Database: set.database, Small: set.small, Dir: dir, Progress: stderr}
 	err = measure(ctx, bench, benchmarks, limits.Targets(), stdout)
+	if errors.Is(err, errUnchecked) && set.choosesPeers {
+		err = nil
+	}
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
 	return err
 }
 
+var errUnchecked = errors.New("some limits were not checked: install the missing programs, run as root, " +
+	"or choose other benchmarks or --peers")
+
 // measure runs benchmarks and prints their results. It returns tool.ErrBad if a server lost queries or answered
-// wrongly, or if a figure exceeds its limit.
+// wrongly, or if a figure exceeds its limit. Otherwise it returns errUnchecked if a figure is missing.
 func measure(
 	ctx context.Context, bench *benchmark.Bench, benchmarks []benchmark.Benchmark,
 	targets []limits.Target, out io.Writer,
@@ -105,6 +111,9 @@ func measure(
 	fmt.Fprintf(out, "\n%s\n", strings.Join(slices.Concat(bad, all.Summary()), "\n"))
 	if len(bad) > 0 || slices.ContainsFunc(all, limits.Check.ExceedsLimit) {
 		return tool.ErrBad
+	}
+	if !bench.Small && slices.ContainsFunc(all, limits.Check.IsMissing) {
+		return errUnchecked
 	}
 	return nil
 }

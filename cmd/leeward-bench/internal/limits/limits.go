@@ -31,6 +31,9 @@ type Check struct {
 
 func (c Check) isMeasured() bool { return c.Measured.N > 0 }
 
+// IsMissing reports whether the benchmark gave no such figure.
+func (c Check) IsMissing() bool { return !c.isMeasured() }
+
 func (c Check) missesGoal() bool { return c.isMeasured() && c.Measured.Median > c.Goal }
 
 // ExceedsLimit reports whether the median of the rounds is above the limit.
