@@ -95,6 +95,7 @@ func contentType(format, to string) string {
 	switch {
 	case strings.HasPrefix(to, "/etc/leeward/zones/"):
 		// init and join delete the example zone. Without missingok, each upgrade of the rpm would bring it back.
+		// nfpm cannot add noreplace, so the file must never change: see TestExampleZoneStays.
 		return "config|missingok"
 	case strings.HasPrefix(to, "/etc/"):
 		return "config|noreplace"

@@ -1,6 +1,11 @@
 package main
 
-import "testing"
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"testing"
+)
 
 // Each kind of file has its place in both packages, and the package manager knows what it is.
 func TestPackageLayout(t *testing.T) {
@@ -21,5 +26,18 @@ func TestPackageLayout(t *testing.T) {
 		if kind := contentType(tt.format, path); path != tt.path || kind != tt.kind {
 			t.Errorf("%s, %s: got %q %q, want %q %q", tt.format, tt.name, path, kind, tt.path, tt.kind)
 		}
+	}
+}
+
+// If the packaged example zone changes, rpm replaces a user's edited one, and dpkg asks a question.
+func TestExampleZoneStays(t *testing.T) {
+	const released = "04d02994cae494728c1aaac4ca51083c36f193904929f03411c1b784a6d89698"
+
+	text, err := os.ReadFile("../etc/zones/example.zone")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if fmt.Sprintf("%x", sha256.Sum256(text)) != released {
+		t.Error("packaging/etc/zones/example.zone has changed: undo that")
 	}
 }
