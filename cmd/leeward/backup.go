@@ -105,6 +105,8 @@ The exit code is 1 if the backup was written, but may lack the last dynamic upda
 	return cmd
 }
 
+const backupToHost = "to save it on the host, run: leeward backup - >FILE"
+
 func takeBackup(cmd *cobra.Command, at *server, file string) error {
 	client, err := at.find(cmd)
 	if err != nil {
@@ -145,8 +147,16 @@ func takeBackup(cmd *cobra.Command, at *server, file string) error {
 	if errors.Is(err, fs.ErrNotExist) { // the error names a temporary file
 		err = fmt.Errorf("there is no directory %s", filepath.Dir(file))
 	}
-	if err != nil {
+
+	inContainer := file != "-" && supervisor.IsContainer()
+	switch {
+	case err != nil && inContainer:
+		return fmt.Errorf("cannot save the backup in %s inside the container: %w; %s", file, err, backupToHost)
+	case err != nil:
 		return fmt.Errorf("cannot save the backup in %s: %w", file, err)
+	case inContainer:
+		warn(cmd.ErrOrStderr(), []string{file + " is inside the container, and is lost unless it is on a volume; " +
+			backupToHost})
 	}
 	return printBackup(out, summary, at.json)
 }

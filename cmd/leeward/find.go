@@ -79,7 +79,7 @@ func (f *server) choose(cmd *cobra.Command) (*admin.Client, error) {
 	file := f.config
 	if file == "" {
 		if _, err := os.Stat(defaultConfig); err != nil {
-			return admin.AtSocket(defaultSocket), nil
+			return admin.AtSocket(socketWithoutConfig()), nil
 		}
 		file = defaultConfig
 	}
@@ -104,6 +104,19 @@ func (f *server) choose(cmd *cobra.Command) (*admin.Client, error) {
 		return nil, usageError{fmt.Errorf("%s: admin.socket is off: use --admin https://NAME:%d with a name in the server's certificate", file, cfg.Admin.Listen.Port())}
 	}
 	return nil, usageError{fmt.Errorf("%s: admin.socket and admin.listen are off", file)}
+}
+
+// socketWithoutConfig returns the socket of a server with default settings. If /run is read-only, as in a container,
+// the server has put it into its state directory.
+func socketWithoutConfig() string {
+	const inState = "/var/lib/leeward/leeward.sock"
+
+	_, noDefault := os.Stat(defaultSocket)
+	_, noOther := os.Stat(inState)
+	if noDefault != nil && noOther == nil {
+		return inState
+	}
+	return defaultSocket
 }
 
 // ask sends a request to the server that the options select, and prints the answer: as JSON, or with the function show.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -86,7 +87,7 @@ that --install replaces the untouched example of the package. For a further site
 			err = onHost(cmd, defaultConfig, asJSON, func(h change.Host) error {
 				if !install {
 					s.FindWitnesses(cmd.Context(), parent.Resolvers)
-					return s.Write(h, dir)
+					return suggestInstall(s.Write(h, dir))
 				}
 				return setUp(cmd, h, false, func(h setup.Installer) (string, error) {
 					return h.Init(cmd.Context(), s, parent.Resolvers)
@@ -142,6 +143,14 @@ A host that is set up keeps its settings, so running it again changes nothing. T
 	cmd.Flags().BoolVar(&copied, "copied", false, "read no line, and use the files that are in /etc/leeward")
 	jsonFlag(cmd, &asJSON)
 	return cmd
+}
+
+// suggestInstall adds advice to an error in writing files. In a container, only the volumes can be written.
+func suggestInstall(err error) error {
+	if supervisor.IsContainer() && errors.Is(err, syscall.EROFS) {
+		return usageError{fmt.Errorf("%w: add --install, which writes into /etc/leeward", err)}
+	}
+	return err
 }
 
 // setUp installs files, starts the service, and prints the next steps that install returns.

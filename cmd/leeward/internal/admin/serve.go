@@ -21,6 +21,7 @@ import (
 	"syscall"
 	"time"
 
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/internal/util"
 )
 
@@ -49,14 +50,14 @@ type SocketFile struct {
 // ListenSocket listens on a Unix socket. It replaces an existing socket file if no server answers on it.
 func ListenSocket(f SocketFile) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
-		return nil, unusablePath(err)
+		return nil, f.unusable(err)
 	}
 	if err := clearStale(f.Path); err != nil {
 		return nil, err
 	}
 	l, err := net.Listen("unix", f.Path)
 	if err != nil {
-		return nil, unusablePath(err)
+		return nil, f.unusable(err)
 	}
 	if err := f.setPermissions(); err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -64,7 +65,11 @@ func ListenSocket(f SocketFile) (net.Listener, error) {
 	return peers{l}, nil
 }
 
-func unusablePath(err error) error {
+func (f SocketFile) unusable(err error) error {
+	if supervisor.IsContainer() && errors.Is(err, os.ErrPermission) { // engines create a missing directory for root
+		return fmt.Errorf("admin.socket: %w (on the host, give the directory of this volume to the server: chown %d %s)",
+			err, os.Getuid(), filepath.Dir(f.Path))
+	}
 	return fmt.Errorf(`admin.socket: %w (use another path, or "" to disable the socket)`, err)
 }
 

@@ -20,6 +20,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/node/handover"
 	"leeward/cmd/leeward/internal/node/sockets"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/node/systemd"
 	"leeward/cmd/leeward/internal/observe/metrics"
 	"leeward/dnsserver"
@@ -135,7 +136,7 @@ func (u *Upgrader) Upgrade(r api.UpgradeRequest) (api.UpgradeResult, error) {
 	switch {
 	case u.Start == nil:
 		return result, &api.Refusal{Reason: "this node has no process of its own, and cannot be upgraded"}
-	case os.Getpid() == 1:
+	case os.Getpid() == 1, supervisor.IsContainer(): // the engine may have put an init process in front
 		return result, &api.Refusal{Reason: "this is the main process of a container, which would end with it: start a new container instead"}
 	case !u.Ready():
 		return result, api.ErrStarting

@@ -51,6 +51,25 @@ func Find(name string, required bool) (*User, error) {
 // Root reports whether the user is root.
 func (u *User) Root() bool { return u.uid == 0 }
 
+// Group returns the number of the user's primary group.
+func (u *User) Group() int { return u.gid }
+
+// MayEnter reports whether the mode of a directory lets the user open the files in it.
+func (u *User) MayEnter(directory string) bool {
+	var stat syscall.Stat_t
+	if err := syscall.Stat(directory, &stat); err != nil {
+		return false
+	}
+
+	switch gid := int(stat.Gid); {
+	case int(stat.Uid) == u.uid:
+		return stat.Mode&syscall.S_IXUSR != 0
+	case gid == u.gid || slices.Contains(u.groups, gid):
+		return stat.Mode&syscall.S_IXGRP != 0
+	}
+	return stat.Mode&syscall.S_IXOTH != 0
+}
+
 // Process returns the attributes of a child process that runs as the user.
 func (u *User) Process() *syscall.SysProcAttr {
 	c := &syscall.Credential{Uid: uint32(u.uid), Gid: uint32(u.gid)}

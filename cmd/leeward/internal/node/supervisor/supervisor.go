@@ -1,5 +1,5 @@
 // Package supervisor names the commands that start and stop the server, for messages: those of systemd or, in the
-// container image, those of Compose.
+// container image, those of Compose or Kubernetes.
 package supervisor
 
 import "os"
@@ -18,16 +18,41 @@ type Commands struct {
 
 // Here returns the commands for this host. Messages about other nodes assume the same.
 func Here() Commands {
-	if IsContainer() {
-		return Commands{
-			Start:   "docker compose up -d --wait",
-			Stop:    "docker compose stop",
-			Restart: "docker compose restart",
-			Status:  "docker compose ps",
-			Disable: "docker compose down",
-			Join:    "docker compose run --rm leeward join",
-		}
+	switch {
+	case !IsContainer():
+		return ofSystemd()
+	case os.Getenv("KUBERNETES_SERVICE_HOST") != "":
+		return ofKubernetes()
 	}
+	return ofCompose()
+}
+
+// ofCompose names the project in commands that could stop something. Otherwise they would act on the project in the
+// user's current directory, such as the web site.
+func ofCompose() Commands {
+	return Commands{
+		Start:   "docker compose up -d --wait",
+		Stop:    "docker compose -p leeward stop",
+		Restart: "docker compose -p leeward restart",
+		Status:  "docker compose -p leeward ps",
+		Disable: "docker compose -p leeward down",
+		Join:    "docker compose run --rm leeward join",
+	}
+}
+
+// ofKubernetes uses the names of examples/kubernetes. A further node runs outside it.
+func ofKubernetes() Commands {
+	return Commands{
+		Start:   "kubectl apply -f kubernetes.yaml",
+		Stop:    "kubectl scale statefulset leeward --replicas 0",
+		Restart: "kubectl rollout restart statefulset leeward",
+		Status:  "kubectl get pods",
+		Disable: "kubectl scale statefulset leeward --replicas COUNT",
+		Join:    "leeward join",
+	}
+}
+
+func ofSystemd() Commands {
 	return Commands{
 		Start:   "systemctl start leeward",
 		Stop:    "systemctl stop leeward",

@@ -21,6 +21,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/rights"
+	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/internal/release"
 	"leeward/zones/lint"
@@ -64,7 +65,21 @@ func AsServer(cfg *config.Config, file string) error {
 	if len(denied) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the server's user, %s, cannot read all files (to permit it: chgrp %[1]s FILE; chmod g+r FILE):\n%s", server.Name, strings.Join(denied, "\n"))
+	return fmt.Errorf("the server's user, %s, cannot read all files (to permit it: %s):\n%s",
+		server.Name, howToPermit(server, filepath.Dir(file)), strings.Join(denied, "\n"))
+}
+
+// howToPermit returns the commands that let the server read a file. directory is the one with the configuration.
+func howToPermit(server *rights.User, directory string) string {
+	group := server.Name
+	if supervisor.IsContainer() { // the host does not know the name
+		group = strconv.Itoa(server.Group())
+	}
+
+	if !server.MayEnter(directory) {
+		return fmt.Sprintf("chgrp %s %s; chmod g+rx %[2]s", group, directory)
+	}
+	return fmt.Sprintf("chgrp %s FILE; chmod g+r FILE", group)
 }
 
 // serviceGroups returns the groups that systemd gives the service besides those of its user.
@@ -101,8 +116,12 @@ func MissingAddresses(key string, listen []netip.AddrPort) (warnings []string) {
 
 // noPing returns the error for a server that cannot send ICMP.
 func noPing(who string) error {
-	return errors.New(who + ` has no right to send ICMP: permit it with sysctl net.ipv4.ping_group_range="0 2147483647", ` +
-		"or start the server with the ambient capability CAP_NET_RAW")
+	const permit = ` has no right to send ICMP: permit it with sysctl net.ipv4.ping_group_range="0 2147483647"`
+
+	if supervisor.IsContainer() { // engines give no ambient capabilities
+		return errors.New(who + permit + ", on the host if the container has the host's network")
+	}
+	return errors.New(who + permit + ", or start the server with the ambient capability CAP_NET_RAW")
 }
 
 // MayPing returns why this process cannot send ICMP now, or nil.
