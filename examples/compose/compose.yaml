@@ -3,7 +3,9 @@ name: leeward
 
 services:
   leeward:
-    build: ../..
+    image: leeward # built from the source, or loaded from a release
+    pull_policy: never # it is in no registry
+    build: {context: ../.., pull: true} # the newest Go image has the newest certificate authorities, too
     restart: unless-stopped
     stop_grace_period: 60s # longer than process.grace
     logging: {driver: local} # rotates the log
@@ -27,7 +29,7 @@ services:
     read_only: true
     tmpfs: [/tmp] # commands try their changes there
     volumes:
-      - ./config:/etc/leeward # configuration, keys and zone files
+      - ./config:/etc/leeward:z # configuration, keys and zone files; z is for SELinux
       - state:/var/lib/leeward
 
 volumes:

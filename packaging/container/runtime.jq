@@ -4,17 +4,24 @@
 def require(condition; problem): if condition then . else error("the stand-in for Docker does not know " + problem) end;
 
 def keys_known: ["build", "cap_add", "cap_drop", "command", "entrypoint", "image", "logging", "network_mode", "networks",
-  "read_only", "restart", "security_opt", "stop_grace_period", "tmpfs", "user", "volumes"];
+  "pull_policy", "read_only", "restart", "security_opt", "stop_grace_period", "tmpfs", "user", "volumes"];
 
 def bind($source; $target; $mode): {type: "bind", source: $source, destination: $target, options: ["rbind", $mode]};
 def mount($type; $target; $options): {type: $type, source: $type, destination: $target, options: (["nosuid"] + $options)};
+
+# ids turns UID:GID, or a name in the image's /etc/passwd, into two numbers.
+def ids: . as $user
+  | if test(":") then split(":")
+    else first($passwd | splits("\n") | split(":") | select(.[0] == $user) | .[2:4]) // error("unable to find user \($user)")
+    end
+  | map(tonumber);
 
 $image[0] as $image
 | .services[]
 | require(keys - keys_known == []; "the keys \(keys - keys_known)")
 | require(.cap_drop == ["ALL"]; "its default capabilities")
 | require(.command == null and .entrypoint == null; "other commands")
-| (.user // $image.User | if . == "root" then "0:0" else . end | split(":") | map(tonumber)) as [$uid, $gid]
+| (.user // $image.User | ids) as [$uid, $gid]
 | (.cap_add // [] | map("CAP_" + .)) as $capabilities
 | (.network_mode == "host") as $on_host
 | {
