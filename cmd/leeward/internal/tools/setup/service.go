@@ -3,7 +3,6 @@ package setup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -45,14 +44,10 @@ func systemctl(args ...string) error {
 // the user starts in another way.
 func isKnownStopped(cfg *config.Config) bool {
 	if supervisor.IsContainer() {
-		return !isAnswering(change.Server(cfg))
+		_, err := change.Server(cfg).BriefStatus()
+		return change.IsStopped(err)
 	}
 	return hasService() && systemctl("is-active") != nil
-}
-
-func isAnswering(server *admin.Client) bool {
-	_, err := server.BriefStatus()
-	return !change.IsStopped(err)
 }
 
 const (
@@ -66,19 +61,20 @@ const untestedFile = ".notify-untested"
 // Start makes sure that the service runs with the present files, and prints what works and what does not. If the files
 // were copied, the other hosts may come later. A container cannot start another, so there the user does that.
 func (h Installer) Start(ctx context.Context, copied bool) error {
+	inContainer := supervisor.IsContainer()
+	if !inContainer && !hasService() {
+		h.Printf("This host has no systemd service, so nothing is tested. Start the server: leeward serve --last-good\n")
+		return nil
+	}
 	cfg, err := h.load(h.directory())
 	if err != nil {
 		return err
 	}
 	server := change.Server(cfg)
 	server.ForTerminal()
-	switch inContainer := supervisor.IsContainer(); {
-	case !inContainer && hasService():
+	switch {
+	case !inContainer:
 		err = h.run(server)
-	case !inContainer && !isAnswering(server):
-		h.Printf("This host has no systemd service, so nothing is tested yet. Start the server, and test it:\n" +
-			"  leeward serve --last-good\n  leeward join --copied\n")
-		return h.markUntested(cfg)
 	case isKnownStopped(cfg):
 		h.Printf("Nothing is tested yet. Start the server, and test it:\n"+
 			"  %s\n  docker compose exec leeward leeward join --copied\n", supervisor.Here().Start)
@@ -119,15 +115,12 @@ func (h Installer) markUntested(cfg *config.Config) error {
 	return os.WriteFile(h.path(untestedFile), nil, public)
 }
 
-// requireCurrent returns an error if a server without systemd runs with other files, because the tests would not be
+// requireCurrent returns an error if the server in a container runs with other files, because the tests would not be
 // about the present ones.
 func requireCurrent(server *admin.Client) error {
 	status, err := server.BriefStatus()
 	if err != nil || !status.ConfigOutdated {
 		return err
-	}
-	if !supervisor.IsContainer() {
-		return errors.New("the server runs with an earlier configuration. Restart it, and repeat the command")
 	}
 	return fmt.Errorf("the server runs with an earlier configuration. Run %q, and repeat the command",
 		supervisor.Here().Restart)
