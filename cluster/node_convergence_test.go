@@ -25,7 +25,7 @@ var (
 //
 // This command measures larger clusters, for docs/internals/performance.md. It takes minutes for 100 nodes, and half an hour for 300:
 //
-//	go test ./cluster -run Convergence -v -timeout 0 -nodes 100 -moments 120
+//	CI=true go test ./cluster -run Convergence -v -timeout 0 -nodes 100 -moments 120
 func TestConvergence(t *testing.T) {
 	testenv.Long(t)
 	sizes := []int{10, 30}

@@ -48,8 +48,8 @@ latency and lost queries. All addresses are on loopback or, for the benchmark xd
 nothing leaves the host.
 
 Exit codes: 0 no limit was exceeded, even if goals were missed; 1 a limit was exceeded, or a server lost or refused
-queries, or answered wrongly; 2 wrong usage, or this host cannot run it or check all limits. With --peers, limits may stay
-unchecked.`,
+queries, or answered wrongly; 2 wrong usage, or this host cannot run it or check all limits. With --peers, limits
+may stay unchecked.`,
 		Example: `  leeward-bench --list
   leeward-bench
   leeward-bench static steered --rounds 3 --seconds 1

@@ -59,7 +59,8 @@ func (c *check) checkSteered(s *zones.RRset) {
 }
 
 func outsideRule(advice string) rule {
-	return rule{"steer-outside", Warning, "probably it is mistyped, or its prefix is missing in the configuration", advice}
+	const why = "probably it is mistyped, or its prefix is missing in the configuration"
+	return rule{"steer-outside", Warning, why, advice}
 }
 
 // checkUnsteered reports an RRset that is served as written, because only one of its servers is in an uplink.

@@ -67,7 +67,7 @@ func ListenSocket(f SocketFile) (net.Listener, error) {
 
 func (f SocketFile) unusable(err error) error {
 	if supervisor.IsContainer() && errors.Is(err, os.ErrPermission) { // engines create a missing directory for root
-		return fmt.Errorf("admin.socket: %w (on the host, give the directory of this volume to the server: chown %d %s)",
+		return fmt.Errorf("admin.socket: %w (on the host, give this volume's directory to the server: chown %d %s)",
 			err, os.Getuid(), filepath.Dir(f.Path))
 	}
 	return fmt.Errorf(`admin.socket: %w (use another path, or "" to disable the socket)`, err)

@@ -98,7 +98,8 @@ func (k checker) follow() {
 			k.badKey(item("zones.follow", i), "%q is listed twice", name)
 		}
 		if k.isUnlisted(name) {
-			k.warnKey(item("zones.follow", i), "cluster.nodes has no node %q: check the name, or no zones come from it", name)
+			k.warnKey(item("zones.follow", i),
+				"cluster.nodes has no node %q: check the name, or no zones come from it", name)
 		}
 	}
 
