@@ -63,7 +63,8 @@ const untestedFile = ".notify-untested"
 func (h Installer) Start(ctx context.Context, copied bool) error {
 	inContainer := supervisor.IsContainer()
 	if !inContainer && !hasService() {
-		h.Printf("This host has no systemd service, so nothing is tested. Start the server: leeward serve --last-good\n")
+		h.Printf("This host has no systemd service, so nothing is tested. " +
+			"Start the server: leeward serve --last-good\n")
 		return nil
 	}
 	cfg, err := h.load(h.directory())
