@@ -315,7 +315,7 @@ func (t *answerTable) keyAt(at int) int {
 }
 
 // copyAnswer puts the answer at an offset into a, and counts it. It returns false if the answer is that of another key,
-// or does not fit. region is that of the key, or nil. depth is the length of the client's prefix in the client map.
+// or does not fit. region is the key's region, or nil. depth is the length of the client's prefix in the client map.
 func (t *answerTable) copyAnswer(a *responder, at int, key []byte, region *steering.Region, depth int) bool {
 	answer, r := t.answerAt(at), &a.reply
 	records, ok := bytes.CutPrefix(t.octets[t.keyAt(at):], key)
@@ -338,7 +338,7 @@ func (t *answerTable) copyAnswer(a *responder, at int, key []byte, region *steer
 	return true
 }
 
-// countCopy counts a steered answer that was copied. region is that of the client, or nil if it is not looked up yet.
+// countCopy counts a steered answer that was copied. region is the client's region, or nil if not looked up yet.
 func (a *responder) countCopy(cells []answerCells, region *steering.Region) {
 	view := a.view
 	for _, c := range cells {
