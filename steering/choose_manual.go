@@ -136,7 +136,7 @@ func (r *Reach) Departures(v *Verdicts, preempt bool) (list []Departure) {
 	}
 
 	accepted, last := r.answering(client, v, preempt)
-	shaky := v.now.Sub(since) < sameTrouble && !slices.ContainsFunc(r.runs, func(run Run) bool {
+	shaky := v.now.Sub(since) < shakyFor && !slices.ContainsFunc(r.runs, func(run Run) bool {
 		isFalling := func(c Counted) bool {
 			return c.Fresh && !c.doubted && c.Vote.isLost() && v.now.Sub(c.Vote.fell(v.now)) < time.Second
 		}

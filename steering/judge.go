@@ -77,7 +77,6 @@ func publish(in *input, lines *lines, b *ballot, d damped, blame blame) *Verdict
 
 		network:       n,
 		now:           in.Now,
-		basis:         b.basis,
 		index:         in.index,
 		addressCounts: blame.addressCounts,
 		left:          in.leftByName(),
@@ -89,8 +88,8 @@ func publish(in *input, lines *lines, b *ballot, d damped, blame blame) *Verdict
 
 	v.finishUplinks(in)
 	v.finishServices(in, b)
-	v.flaws = v.weighFlaws(in.Flaws)
-	v.noteUndrains(&in.Facts)
+	v.flaws = v.weighFlaws(in.Flaws, in.clock)
+	v.noteUndrains(in)
 
 	previous := cmp.Or(in.Before, v).allocation
 	return v.finish(n, newAllocationInput(n, &in.Facts, v.loads), previous).withPartial(in.partialDrains())
@@ -120,12 +119,12 @@ func (v *Verdict) noteTimes(before *Verdict, now time.Time) {
 }
 
 // noteUndrains sets Verdict.undrained.
-func (v *Verdicts) noteUndrains(f *Facts) {
-	for _, o := range f.Overrides {
+func (v *Verdicts) noteUndrains(in *input) {
+	for _, o := range in.Overrides {
 		_, _, isOfName := o.Place.Left()
-		hasEnded := o.Stage == Begun && !o.Stands(f.Now)
+		hasEnded := o.Stage == Begun && !o.Stands(in.Now)
 		end := o.end()
-		if isOfName || !hasEnded || f.Now.Sub(end) >= confirmedFor {
+		if isOfName || !hasEnded || !in.clock.isYounger(end, confirmedFor) {
 			continue
 		}
 

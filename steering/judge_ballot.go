@@ -2,6 +2,7 @@ package steering
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -16,8 +17,8 @@ type ballot struct {
 	services  []serviceVotes
 	strangers int // number of votes on unknown targets
 
-	kept    []TargetID // services that keep their previous verdict, see findKept
-	basis   basis
+	kept    []TargetID // services that may keep their previous verdict, see findKept
+	basis   *basis
 	defects defects
 }
 
@@ -36,12 +37,16 @@ type serviceVotes struct {
 	service *Service
 	before  *Verdict       // its previous verdict, or that on the check which it replaces; may be nil
 	votes   [1]targetVotes // zero if it keeps its verdict
-	isKept  bool
+
+	isKept   bool
+	isListed bool      // a sheet or a bulletin names it
+	until    time.Time // when the clock first gives another answer to a question about it
 }
 
 func weighVotes(in *input, l *lines) *ballot {
 	b := &ballot{defects: in.recentDefects()}
-	b.basis, b.kept = findKept(in, l)
+	b.basis = newBasis(in)
+	b.kept = findKept(in, l, b.basis)
 	box := ballotBox{input: in, lines: l, votes: map[TargetID][]Counted{}}
 	b.strangers = box.collect(b)
 
@@ -56,12 +61,20 @@ func weighVotes(in *input, l *lines) *ballot {
 	notable := box.notableServices(b.kept, inherited)
 	b.services = make([]serviceVotes, len(notable))
 	for i, s := range notable {
-		own := &b.services[i]
-		own.service, own.isKept = s, b.keeps(s.ID)
-		if own.isKept {
-			continue
+		b.services[i] = serviceVotes{service: s, until: endOfTime}
+	}
+
+	for _, own := range b.toJudge(in) {
+		s := own.service
+		if b.mayKeep(s.ID) {
+			own.isKept = b.defects.repeat(in.Before.listed(s.ID).Votes, in.Now)
+			if own.isKept {
+				continue
+			}
+			box.addFromBulletins(s.ID)
 		}
 
+		_, own.isListed = box.votes[s.ID]
 		if in.index.roster.inBulletins(s) {
 			box.addImplied(s.ID)
 		}
@@ -80,8 +93,23 @@ func (b *ballot) on(n *Network, u UplinkIndex) []targetVotes {
 	return b.onUplinks[n.byID[targets[0].ID]:][:len(targets)]
 }
 
-// keeps reports whether the earlier verdict on a service stays, so that its votes need not be counted.
-func (b *ballot) keeps(id TargetID) bool {
+// toJudge returns the services that do not keep their verdict, with their positions. During the turn of a service, the
+// clock makes its notes for that service.
+func (b *ballot) toJudge(in *input) iter.Seq2[int, *serviceVotes] {
+	return func(yield func(int, *serviceVotes) bool) {
+		for i := range b.services {
+			s := &b.services[i]
+			in.clock.until = &s.until
+			if !s.isKept && !yield(i, s) {
+				break
+			}
+		}
+		in.clock.until = nil
+	}
+}
+
+// mayKeep reports whether the earlier verdict on a service can stay, so that its votes need not be collected.
+func (b *ballot) mayKeep(id TargetID) bool {
 	_, found := slices.BinarySearch(b.kept, id)
 	return found
 }
@@ -112,12 +140,22 @@ func (box *ballotBox) collect(b *ballot) (strangers int) {
 			continue
 		}
 		for _, vote := range h.Bulletin.Votes {
-			if !b.keeps(vote.Target) && roster.find(vote.Target) != nil {
+			if !b.mayKeep(vote.Target) && roster.find(vote.Target) != nil {
 				box.add(h, vote)
 			}
 		}
 	}
 	return strangers
+}
+
+// addFromBulletins adds the votes on a service that collect has skipped.
+func (box *ballotBox) addFromBulletins(id TargetID) {
+	for i := range box.Sheets {
+		h := &box.Sheets[i]
+		if vote, ok := h.voteOn(id); ok {
+			box.add(h, vote)
+		}
+	}
 }
 
 // add adds a vote, unless the observer has already voted on the target. That can happen while the vote on a service
@@ -158,17 +196,16 @@ const echoTime = 500 * time.Millisecond
 func (box *ballotBox) addImplied(id TargetID) {
 	fellWithin := func(d time.Duration, least VoteState) bool {
 		return slices.ContainsFunc(box.votes[id], func(c Counted) bool {
-			return c.Vote.State >= least && box.Now.Sub(c.Vote.Since).Abs() < d
+			return c.Vote.State >= least && box.clock.isNear(c.Vote.Since, d)
 		})
 	}
-	limit, awaitsEcho := box.Stale, fellWithin(echoTime, VoteLossy)
-	if fellWithin(box.Stale, VoteDown) || awaitsEcho {
-		limit /= 2
-	}
+	awaitsEcho := fellWithin(echoTime, VoteLossy)
+	mustBeOnTime := fellWithin(box.Stale, VoteDown) || awaitsEcho
 
 	for i := range box.Sheets {
 		h := &box.Sheets[i]
-		probesBucket := h.Age <= limit && h.Bulletin != nil && h.Bulletin.Buckets[id.Bucket()].Probed
+		isHeard := box.isFresh(h) && (!mustBeOnTime || box.clock.isHeardWithin(h.Age, box.Stale/2))
+		probesBucket := isHeard && h.Bulletin != nil && h.Bulletin.Buckets[id.Bucket()].Probed
 		mayHaveService := awaitsEcho || box.index.roster.sharedBy(h, id.Bucket())
 		if probesBucket && mayHaveService && !h.Bulletin.lists(id) {
 			box.add(h, Vote{Target: id})
@@ -228,9 +265,12 @@ func (box *ballotBox) notableServices(kept []TargetID, inherited map[TargetID]*V
 func (box *ballotBox) weigh(t *Target, before *Verdict, known defects) targetVotes {
 	votes := box.votes[t.ID]
 	slices.SortFunc(votes, func(a, b Counted) int { return cmp.Compare(a.Observer, b.Observer) })
-	h := hearing{input: box.input, lines: box.lines, defects: known, target: t, votes: votes}
+	h := hearing{input: box.input, lines: box.lines, target: t, votes: votes}
 	if before != nil {
 		h.before = before.Votes
+	}
+	for i := range votes {
+		_, votes[i].wasDefect = known[votes[i].defect()]
 	}
 
 	isByNode := box.isCountedByNode(t, votes)
@@ -238,6 +278,9 @@ func (box *ballotBox) weigh(t *Target, before *Verdict, known defects) targetVot
 		h.doubtSingleAddress()
 	}
 	h.explain()
+	for i := range votes {
+		known.learn(&votes[i], box.Now)
+	}
 
 	sorted := h.usableVotes()
 	sorted.isByNode = isByNode

@@ -62,7 +62,7 @@ func (r *Regions) total(sheets []Heard) []float64 {
 func coloLoads(n *Network, f *Facts) []Load {
 	reports := map[string][]Load{} // by colo
 	for _, h := range f.Sheets {
-		if h.Sheet.Load.Known && h.Age <= f.Stale {
+		if h.Sheet.Load.Known && f.isFresh(&h) {
 			reports[h.Sheet.Colo] = append(reports[h.Sheet.Colo], h.Sheet.Load)
 		}
 	}

@@ -57,7 +57,10 @@ func TestDrainAmongReusedVerdicts(t *testing.T) {
 	on := func(v *Verdicts, p Place) *ServiceVerdict { return v.listed(v.ServicesAt(p)[0].ID) }
 
 	const drained, other = "address:192.0.2.1", "address:192.0.2.10"
-	f.Before = Judge(w.network, f)
+	for range 3 { // only a verdict that has been repeated is reused
+		f.Now = f.Now.Add(5 * time.Second)
+		f.Before = Judge(w.network, f)
+	}
 	for _, row := range []struct {
 		action Action
 		want   State
@@ -67,7 +70,7 @@ func TestDrainAmongReusedVerdicts(t *testing.T) {
 		if got := on(v, drained).State; got != row.want {
 			t.Errorf("%s: the address is %s", row.action, got)
 		}
-		if kept := on(v, other).kept; kept.IsZero() || kept != on(f.Before, other).kept {
+		if !on(v, other).isReused {
 			t.Errorf("%s: the other address was judged again", row.action)
 		}
 		f.Before = v

@@ -45,12 +45,15 @@ func dampChanges(in *input, l *lines, b *ballot, q quorums) damped {
 	judgeLoss(in, l, b, d.uplinks)
 
 	for i := range b.services {
-		s, verdict := &b.services[i], &d.services[i]
-		if s.isKept {
-			*verdict = *in.Before.listed(s.service.ID)
-			continue
+		if s := &b.services[i]; s.isKept {
+			d.services[i] = *in.Before.listed(s.service.ID)
+			d.services[i].renew(in, l)
+			d.services[i].isReused = true
 		}
+	}
 
+	for i, s := range b.toJudge(in) {
+		verdict := &d.services[i]
 		verdict.Service, verdict.Site = *s.service, in.index.sites[s.service.ID]
 		if s.service.Check == "" {
 			verdict.Reason = notChecked // the guard may have removed the check, so forget earlier votes
@@ -89,7 +92,7 @@ func (c counter) damp(q *quorum) Verdict {
 	}
 
 	v := d.measure()
-	v.cuts = last.cuts.next(&v, last, &c.Facts)
+	v.cuts = last.cuts.next(&v, last, c.input)
 	d.limitChanges(&v, last)
 	v.carryOver(last, c.lines.isConnected(), c.Now)
 
@@ -190,7 +193,7 @@ func (d *damping) since(seen time.Time) string {
 	if seen.IsZero() {
 		return ""
 	}
-	return " since " + util.Clock(seen, d.Now)
+	return " since " + d.clock.format(seen)
 }
 
 // holdSilence keeps a silent server out while only its own node votes, for 10 minutes at most. That node reaches it
@@ -212,7 +215,7 @@ func holdSilence(d *damping) (Verdict, bool) {
 // this node has found alone, it can also end alone.
 func (d *damping) silenceOutlasts() bool {
 	v := d.before
-	if v == nil || v.Measured <= Up || d.Now.Sub(v.Seen) > confirmedFor {
+	if v == nil || v.Measured <= Up || d.clock.isOlder(v.Seen, confirmedFor) {
 		return false
 	}
 	wasFoundAlone := v.lastConnected.measured == Up
@@ -222,7 +225,7 @@ func (d *damping) silenceOutlasts() bool {
 	}
 
 	mayHaveCausedIt := func(c Counted) bool {
-		isSuspect := !v.isSettled(d.Now) || c.Doubt != "" || c.Vote.worksAgain()
+		isSuspect := !v.isSettled(d.clock) || c.Doubt != "" || c.Vote.worksAgain()
 		return c.Fresh && c.isOutside() && isSuspect
 	}
 	return !slices.ContainsFunc(d.votes, mayHaveCausedIt)
@@ -233,7 +236,7 @@ func (d *damping) silenceOutlasts() bool {
 func (d *damping) isVoteWithdrawn() bool {
 	hasOneOther := len(d.votes) == 1 && len(d.Sheets) == 2
 	isBelieved := len(d.lines.unread) == 0 && !d.lines.trust.anyDoubtful()
-	hasHadTime := d.Now.Sub(util.Later(d.before.Seen, d.lines.reconnected)) > afterReconnect
+	hasHadTime := d.clock.isOlder(util.Later(d.before.Seen, d.lines.reconnected), afterReconnect)
 	return hasOneOther && isBelieved && hasHadTime && d.checksDiffer(d.index.roster, d.targets[0].target.ID)
 }
 
@@ -256,7 +259,7 @@ func holdFirstVerdict(d *damping) (Verdict, bool) {
 func holdForMissingVote(d *damping) (Verdict, bool) {
 	before, id := d.before, d.found[0].target.ID
 	wouldEnd := before != nil && before.Measured == Down && worstOf(d.found).state != Down
-	if !wouldEnd || d.Now.Sub(before.Seen) > confirmedFor {
+	if !wouldEnd || d.clock.isOlder(before.Seen, confirmedFor) {
 		return Verdict{}, false
 	}
 	isEdited := d.isService() && d.checksDiffer(d.index.roster, id)
@@ -265,7 +268,8 @@ func holdForMissingVote(d *damping) (Verdict, bool) {
 	}
 
 	isMissing := func(observer string) bool {
-		return d.heard(observer, d.Stale) && voteOf(d.votes, observer).Observer == ""
+		h := d.sheetOf(observer)
+		return h != nil && d.isFresh(h) && voteOf(d.votes, observer).Observer == ""
 	}
 	hasRisen := func(c Counted) bool {
 		isNews := slices.Contains(before.accusers, c.Observer) || c.Vote.Since.After(before.Seen)
@@ -304,7 +308,7 @@ func useLastConnected(d *damping) (Verdict, bool) {
 //
 // Needed by: only_ipv6_observer_is_blind
 func withdrawFailure(d *damping) (Verdict, bool) {
-	isNewFailure := d.before != nil && d.before.Measured > Up && !d.before.isSettled(d.Now)
+	isNewFailure := d.before != nil && d.before.Measured > Up && !d.before.isSettled(d.clock)
 	isRefuted := d.hasBlindVote() || slices.ContainsFunc(d.votes, func(c Counted) bool { return c.explained })
 	return d.unknown("no usable vote"), isNewFailure && isRefuted
 }
@@ -314,7 +318,7 @@ func withdrawFailure(d *damping) (Verdict, bool) {
 //
 // Needed by: seed_620487
 func avoidUnreachedUplink(d *damping) (Verdict, bool) {
-	findsDead := func(c Counted) bool { return c.Fresh && c.Vote.isDead(d.Now) }
+	findsDead := func(c Counted) bool { return c.Fresh && c.Vote.isDead(d.clock) }
 	if d.uplink == NoUplink || !d.wasMeasured() || !slices.ContainsFunc(d.votes, findsDead) {
 		return Verdict{}, false
 	}
@@ -325,9 +329,7 @@ func avoidUnreachedUplink(d *damping) (Verdict, bool) {
 }
 
 // isSettled reports whether a verdict is too old to be the work of an observer whose fault shows only now.
-func (v *Verdict) isSettled(now time.Time) bool {
-	return now.Sub(v.measuredSince) > sameTrouble
-}
+func (v *Verdict) isSettled(c clock) bool { return c.isOlder(v.measuredSince, settledAfter) }
 
 // carryOver copies the times that are still valid from the previous verdict. If this node is connected to nodes outside
 // its colo, carryOver also saves the new verdict in lastConnected, for use when the node is blind and alone.
@@ -354,21 +356,22 @@ type cutCount struct {
 }
 
 // next returns the count after a new verdict. Half a minute without a cut ends the row.
-func (c cutCount) next(v, before *Verdict, f *Facts) cutCount {
-	if f.Now.Sub(c.last).Abs() > changeWindow/2 {
+func (c cutCount) next(v, before *Verdict, in *input) cutCount {
+	if in.clock.isFar(c.last, changeWindow/2) {
 		c = cutCount{}
 	}
 
-	isAskedWhileAlone := f.Asked != [2]time.Time{}
-	if !v.Silent() || v.Recovering() || !isAskedWhileAlone {
+	if !v.Silent() || v.Recovering() || !in.isAskedWhileAlone() {
 		return c
 	}
-	c.last = f.Now
+	c.last = in.Now
 	if before.Measured != Down {
 		c.times++
 	}
 	return c
 }
+
+func (f *Facts) isAskedWhileAlone() bool { return f.Asked != [2]time.Time{} }
 
 // improvement is a verdict that is better than the last one.
 type improvement struct {
@@ -384,7 +387,7 @@ type improvement struct {
 //	better                              a delay fits                               as before
 //	better                                                                         as measured
 func (d *damping) limitChanges(v, before *Verdict) {
-	v.changes = before.changes.withinWindow(d.Now)
+	v.changes = before.changes.withinWindow(d.clock)
 	was, is := max(before.Measured, Up), max(v.Measured, Up)
 	if is == was {
 		return
@@ -431,7 +434,7 @@ func blamesOneObserver(i *improvement) bool {
 	for _, c := range i.votes {
 		name := cmp.Or(c.Colo, c.Observer)
 		all.add(name)
-		if !c.Fresh || c.isBad() || c.Vote.Since.After(changes[0].Add(-sameTrouble)) {
+		if !c.Fresh || c.isBad() || c.Vote.Since.After(changes[0].Add(-voteBeforeChange)) {
 			unsteady.add(name)
 		}
 	}
@@ -479,8 +482,8 @@ type changeTimes []time.Time
 
 // withinWindow returns the times within changeWindow. It also drops times in the future, which appear if the clock is
 // set back, and would not expire.
-func (f changeTimes) withinWindow(now time.Time) changeTimes {
-	return util.Filter(f, func(t time.Time) bool { return !t.After(now) && now.Sub(t) < changeWindow })
+func (f changeTimes) withinWindow(c clock) changeTimes {
+	return util.Filter(f, func(t time.Time) bool { return !c.isFuture(t) && c.isYounger(t, changeWindow) })
 }
 
 // mustWait reports whether an improvement must wait.

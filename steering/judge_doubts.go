@@ -18,14 +18,13 @@ import (
 //	doubted and explained    the observer is the cause: the vote never counts
 
 // voteRules get a copy of a vote, and return it with their marks. The second result says whether the rule fits. If it
-// does not, the copy is discarded. Only doubtWrongAnswer changes something else: the defects, which all targets share.
+// does not, the copy is discarded.
 type voteRules []rule[func(*hearing, Counted) (Counted, bool)]
 
 // hearing weighs the votes on one target.
 type hearing struct {
 	*input
-	lines   *lines
-	defects defects
+	lines *lines
 
 	target *Target
 	host   string    // the node that runs on the target; "": none, or the target is not a single address
@@ -43,7 +42,10 @@ func (h *hearing) old(c Counted) Counted {
 	return Counted{}
 }
 
-func (h *hearing) ageOf(c Counted) time.Duration { return h.Now.Sub(c.Vote.Since) }
+// changedWithin reports whether a vote has had its state for less than d.
+func (h *hearing) changedWithin(c Counted, d time.Duration) bool {
+	return h.clock.isYounger(c.Vote.Since, d)
+}
 
 // try applies a rule to one vote, and notes its name if it raises the doubt.
 func (h *hearing) try(r rule[func(*hearing, Counted) (Counted, bool)], c *Counted) bool {
@@ -83,7 +85,7 @@ func (h *hearing) doubtSingleAddress() {
 	}
 
 	if c := h.loneSilence(); c != nil {
-		c.wasLossy = c.Vote.State == VoteLossy || (h.ageOf(*c) < sameTrouble && h.old(*c).wasLossy)
+		c.wasLossy = c.Vote.State == VoteLossy || (h.old(*c).wasLossy && h.changedWithin(*c, lossBeforeSilence))
 		h.applyAll(h.rules.loneSilence, c)
 	}
 }
@@ -132,7 +134,7 @@ func doubtRefutedPath(h *hearing, c Counted) (Counted, bool) {
 	}
 
 	c.refuted = h.old(c).refuted
-	hasJustWorsened := c.refuted == VoteLossy && h.ageOf(c) < afterReconnect
+	hasJustWorsened := c.refuted == VoteLossy && h.changedWithin(c, afterReconnect)
 	switch {
 	case h.allOthersReach(c):
 		c.refuted = min(cmp.Or(c.refuted, VoteDown), c.Vote.State)
@@ -154,7 +156,7 @@ func (h *hearing) allOthersReach(c Counted) bool {
 
 	fresh := util.Count(h.votes, func(o Counted) bool { return o.Fresh })
 	after := c.Vote.Since.Add(wait)
-	reach := util.Count(h.votes, func(o Counted) bool { return o.Fresh && o.reachedAfter(after, h.Now) })
+	reach := util.Count(h.votes, func(o Counted) bool { return o.Fresh && o.reachedAfter(after, h.clock) })
 	return c.Fresh && reach > 1 && reach == fresh-1
 }
 
@@ -178,26 +180,19 @@ func (h *hearing) findsFailure(c Counted) bool {
 		return false
 	}
 
-	_, isDefect := h.defects[defect{c.Observer, c.Vote.Detail}]
 	endsDefect := c.Vote.worksAgain() && h.old(c).explained
-	if isDefect || endsDefect || c.Vote.Cause == CauseRateLimit {
+	if c.wasDefect || endsDefect || c.Vote.Cause == CauseRateLimit {
 		return false
 	}
 
-	isSwallowed := c.Age <= sameTrouble && c.Vote.isLosing() && h.Self.Name == h.host
-	return c.Fresh || isSwallowed
+	mayBeSwallowed := c.Vote.isLosing() && h.Self.Name == h.host
+	return c.Fresh || (mayBeSwallowed && h.clock.isHeardWithin(c.Age, swallowedFor))
 }
 
 // isOutvoted reports whether the observer has lost a host at the same time that a third node reaches. This may be the
 // target itself.
 func (h *hearing) isOutvoted(c Counted) bool {
-	at, isKnown := h.lines.of(c.Observer, h.target).outvoted[c.Vote.State]
-	if !isKnown {
-		return false
-	}
-
-	lag := at.Sub(c.Vote.Since)
-	return lag.Abs() < afterReconnect || (lag > 0 && h.old(c).doubted)
+	return h.lines.of(c.Observer, h.target).outvotes(c.Vote, h.old(c).doubted)
 }
 
 // doubtOutvoted doubts one of at most two votes if a node outside the server reaches this host, or another that the
@@ -206,7 +201,7 @@ func (h *hearing) isOutvoted(c Counted) bool {
 //
 // Needed by: outvoted_in_the_other_family
 func doubtOutvoted(h *hearing, c Counted) (Counted, bool) {
-	wasDownBefore := h.Before.OfService(h.target.ID).DownBefore(c.Vote.Since.Add(-sameTrouble))
+	wasDownBefore := h.Before.OfService(h.target.ID).DownBefore(c.Vote.Since.Add(-downBeforeVote))
 	hasFewVoters := util.Count(h.votes, func(o Counted) bool { return !o.Vote.answered() }) <= 2
 	c.doubted = h.isOutvoted(c) && c.isOutside() && !wasDownBefore && hasFewVoters
 	return c, c.doubted
@@ -236,7 +231,7 @@ func doubtMutualLoss(h *hearing, c Counted) (Counted, bool) {
 		return c, false
 	}
 
-	areBothDead := c.Vote.isDead(h.Now) && back.isDead(h.Now)
+	areBothDead := c.Vote.isDead(h.clock) && back.isDead(h.clock)
 	pointsToLine := c.wasLossy || h.isOutvoted(c) || h.lines.hasJustJoined()
 	if areBothDead && !pointsToLine {
 		return c, false
@@ -271,7 +266,10 @@ func (h *hearing) failedAtDifferentTimes(c Counted, back wayBack) bool {
 	if back.answered() {
 		areComparable = !back.line.clean
 	}
-	return c.Vote.Silent() && areComparable && back.fell(h.Now).Sub(c.Vote.fell(h.Now)).Abs() > sameTrouble
+	if !c.Vote.Silent() || !areComparable {
+		return false
+	}
+	return h.clock.fell(back.Vote).Sub(h.clock.fell(c.Vote)).Abs() > bothWaysWithin
 }
 
 // keepMutualLoss keeps the doubt about a lossy vote while the way back cannot be seen. The loss also swallows the other
@@ -280,7 +278,7 @@ func (h *hearing) failedAtDifferentTimes(c Counted, back wayBack) bool {
 // Needed by: edit_on_a_lossy_path
 func keepMutualLoss(h *hearing, c Counted) (Counted, bool) {
 	old := h.old(c)
-	if !c.Vote.isLosing() || old.Doubt == "" || !h.heard(h.host, sameTrouble) {
+	if !c.Vote.isLosing() || old.Doubt == "" || !h.heard(h.host, wayBackHiddenFor) {
 		return c, false
 	}
 
@@ -314,15 +312,26 @@ func doubtRecovery(h *hearing, c Counted) (Counted, bool) {
 // defect is a wrong answer that only one observer gets.
 type defect struct{ observer, detail string }
 
+func (c Counted) defect() defect { return defect{c.Observer, c.Vote.Detail} }
+
 // defects says when each defect last counted as the observer's own fault. The second stage remembers them.
 type defects map[defect]time.Time
+
+// learn records what a vote has shown about its defect.
+func (d defects) learn(c *Counted, now time.Time) {
+	if c.provesDefect {
+		d[c.defect()] = now
+	} else if c.refutesDefect {
+		delete(d, c.defect())
+	}
+}
 
 func (in *input) recentDefects() defects {
 	recent := defects{}
 	if in.Before != nil {
 		maps.Copy(recent, in.Before.defects)
 	}
-	maps.DeleteFunc(recent, func(_ defect, at time.Time) bool { return in.Now.Sub(at).Abs() > sameTrouble })
+	maps.DeleteFunc(recent, func(_ defect, at time.Time) bool { return in.clock.isFar(at, defectKeptFor) })
 	return recent
 }
 
@@ -337,28 +346,24 @@ func doubtWrongAnswer(h *hearing, c Counted) (Counted, bool) {
 	}
 
 	// From here on the rule fits, even if it marks nothing: no later rule may blame a path for a wrong answer.
-	answer, key := c.Vote.failure(), defect{c.Observer, c.Vote.Detail}
+	answer := c.Vote.failure()
 	if util.Count(h.votes, func(o Counted) bool { return o.Fresh && o.Vote.failure() == answer }) > 1 {
-		delete(h.defects, key)
+		c.refutesDefect = true
 		return c, true
 	}
-	_, wasProved := h.defects[key]
-	if !c.Fresh || !h.mayBeDefect(c, wasProved) {
+	if !c.Fresh || !h.mayBeDefect(c) {
 		return c, true
 	}
 
-	isProved := wasProved || h.anyGetsPages(answer.Cause)
-	if isProved {
-		h.defects[key] = h.Now
-	}
-	c.doubted, c.explained = true, isProved || h.awaitsProof(c)
+	c.provesDefect = c.wasDefect || h.anyGetsPages(answer.Cause)
+	c.doubted, c.explained = true, c.provesDefect || h.awaitsProof(c)
 	c.Doubt = fmt.Sprintf("only node %s gets %q", c.Observer, answer.Detail)
 	return c, true
 }
 
-func (h *hearing) mayBeDefect(c Counted, wasProved bool) bool {
+func (h *hearing) mayBeDefect(c Counted) bool {
 	isTypical := c.Vote.Cause == CauseRateLimit || c.Vote.Cause == CauseCertificate
-	isBlocked := wasProved && c.Vote.Status == http.StatusForbidden
+	isBlocked := c.wasDefect && c.Vote.Status == http.StatusForbidden
 	return isTypical || isBlocked || c.Vote.failure() == h.lines.of(c.Observer, h.target).defect
 }
 
@@ -383,8 +388,8 @@ func (h *hearing) awaitsProof(c Counted) bool {
 	if h.isPending(h.target.ID) && (before == nil || before.Measured <= Up) {
 		return true
 	}
-	isEdited := before != nil && h.Now.Sub(before.newVoters) < togetherWithin
-	return (isEdited || c.Vote.Cause == CauseRateLimit) && h.ageOf(c) < togetherWithin
+	isEdited := before != nil && h.clock.isYounger(before.newVoters, togetherWithin)
+	return (isEdited || c.Vote.Cause == CauseRateLimit) && h.changedWithin(c, togetherWithin)
 }
 
 // explainCut sets aside the silence that the only other colo finds at this node's colo, if this node misses that colo,
@@ -397,24 +402,27 @@ func explainCut(h *hearing, c Counted) (Counted, bool) {
 	if !isFromOtherColo || !c.Vote.Silent() || h.Before == nil {
 		return c, false
 	}
-	at := slices.IndexFunc(h.Sheets, func(own Heard) bool { return own.Sheet.Observer == h.Self.Name })
-	if at < 0 {
+	own := h.sheetOf(h.Self.Name)
+	if own == nil {
 		return c, false
 	}
 
 	// With witnesses, the beginning needs no rule: they show which colo is cut off.
-	hasJustFallen := c.Vote.State == VoteDown && h.ageOf(c) < h.Stale && !h.Before.IsDown(n, t.ID)
+	hasJustFallen := c.Vote.State == VoteDown && h.changedWithin(c, h.Stale) && !h.Before.IsDown(n, t.ID)
 	begins := len(n.witnesses) == 0 && hasJustFallen
-	ends := h.lines.hasJustJoined() || (h.old(c).explained && h.Now.Sub(h.lines.reconnected) < sameTrouble)
+	ends := h.lines.hasJustJoined() || (h.old(c).explained && h.clock.isYounger(h.lines.reconnected, cutExplainsFor))
+	if !begins && !ends {
+		return c, false
+	}
 
-	own := &h.Sheets[at]
+	h.clock.mayChangeAnyTime() // with the votes on other targets
 	showsCut := func(vote Vote) bool {
 		there, known := n.Target(vote.Target)
-		beginsToFail := !c.Vote.isDead(h.Now) && own.Losses.lossOf(vote.Target).Recent.Failed > 0
+		beginsToFail := !c.Vote.isDead(h.clock) && own.Losses.lossOf(vote.Target).Recent.Failed > 0
 		fails := known && n.ColoName(there.Uplink) == c.Colo && (vote.isLost() || beginsToFail)
 
-		fellNow := begins && h.Now.Sub(vote.fell(h.Now)) < h.Stale
-		fellInCut := ends && vote.fell(h.Now).Before(h.lines.reconnected)
+		fellNow := begins && h.clock.isYounger(h.clock.fell(vote), h.Stale)
+		fellInCut := ends && h.clock.fell(vote).Before(h.lines.reconnected)
 		return fails && (fellNow || fellInCut)
 	}
 	c.doubted, c.explained = true, true
@@ -454,7 +462,7 @@ func (h *hearing) pathLoss(from string, to *Target) (share float64) {
 	needsNoWitness := len(n.colos) == 2 && len(n.witnesses) == 0
 	for i := range h.Sheets {
 		o := &h.Sheets[i]
-		if o.Sheet.Colo != from || !o.isRecent() {
+		if o.Sheet.Colo != from || !h.isRecent(o) {
 			continue
 		}
 
@@ -477,7 +485,7 @@ func proveBadLine(h *hearing, c Counted) (Counted, bool) {
 	}
 
 	line, old := h.lines.of(c.Observer, h.target), h.old(c)
-	fellInBurst := line.losing && h.ageOf(c) < afterReconnect
+	fellInBurst := line.losing && h.changedWithin(c, afterReconnect)
 	outlastsFault := line.mends && (old.Blind || old.explained)
 	fitsLine := c.Vote.State == VoteLossy || fellInBurst || outlastsFault
 
@@ -496,9 +504,9 @@ func keepDoubt(h *hearing, c Counted) (Counted, bool) {
 	}
 
 	old := h.old(c)
-	since := h.Now.Sub(old.doubtedAt).Abs()
-	staysLossy := c.Vote.isLosing() && since < time.Second
-	staysDown := h.Now.Sub(c.Vote.fell(h.Now)) > h.Stale && since < tieDelay
+	staysLossy := c.Vote.isLosing() && h.clock.isNear(old.doubtedAt, time.Second)
+	staysDown := c.Vote.State == VoteDown && h.clock.isNear(old.doubtedAt, tieDelay) &&
+		h.clock.isOlder(c.Vote.Since, h.Stale)
 
 	c.doubted, c.explained = true, old.explained
 	c.Doubt, c.doubtedAt = old.Doubt, old.doubtedAt

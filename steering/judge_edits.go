@@ -84,7 +84,7 @@ func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
 
 // checksDiffer reports whether a node that is heard may lack a service.
 func (f *Facts) checksDiffer(r *Roster, id TargetID) bool {
-	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Age <= f.Stale && !r.sharedBy(&h, id.Bucket()) })
+	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return f.isFresh(&h) && !r.sharedBy(&h, id.Bucket()) })
 }
 
 // Concerned returns this node's services for which a vote of another node counts.

@@ -79,7 +79,7 @@ func TestMaxChanges(t *testing.T) {
 // After a clock was set back, changes with a time in the future no longer count.
 func TestDampClockSetBack(t *testing.T) {
 	f := changeTimes{testNow.Add(time.Second), testNow.Add(2 * time.Second), testNow.Add(-time.Second), testNow.Add(-time.Minute)}
-	if got := f.withinWindow(testNow); len(got) != 1 || !got[0].Equal(testNow.Add(-time.Second)) {
+	if got := f.withinWindow(clock{now: testNow}); len(got) != 1 || !got[0].Equal(testNow.Add(-time.Second)) {
 		t.Errorf("recent: %v", got)
 	}
 }

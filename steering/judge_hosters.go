@@ -83,7 +83,7 @@ func judgeHosters(in *input, services []ServiceVerdict) (failing []HosterVerdict
 		h := HosterVerdict{ASN: asn, Name: silent[asn].name, Down: len(silent[asn].since)}
 		h.Of = max(h.Down, counts.byASN[asn])
 		h.ElsewhereDown, h.ElsewhereOf = all-h.Down, max(of-h.Of, all-h.Down)
-		if h.judge(silent[asn], in.Before.Hoster(asn), in.Now) {
+		if h.judge(silent[asn], in.Before.Hoster(asn), in.clock) {
 			failing = append(failing, h)
 			all, of = h.ElsewhereDown, h.ElsewhereOf
 		}
@@ -92,14 +92,14 @@ func judgeHosters(in *input, services []ServiceVerdict) (failing []HosterVerdict
 }
 
 // judge reports whether the hoster is failing, and sets h.Since.
-func (h *HosterVerdict) judge(silent silentAddresses, before *HosterVerdict, now time.Time) bool {
+func (h *HosterVerdict) judge(silent silentAddresses, before *HosterVerdict, c clock) bool {
 	if before != nil {
 		left, _ := silent.after(before.Since.Add(-togetherWithin))
 		h.Since, h.most = before.Since, max(before.most, left)
-		return left >= leastSilent && (now.Sub(h.Since) < oldFailure || 10*left > h.most)
+		return left >= leastSilent && (c.isYounger(h.Since, oldFailure) || 10*left > h.most)
 	}
 
-	recent, first := silent.after(now.Add(-togetherWithin))
+	recent, first := silent.after(c.ago(togetherWithin))
 	if recent < leastSilent {
 		_, first = silent.after(time.Time{})
 	}

@@ -43,11 +43,11 @@ func (f Flaw) String() string {
 
 // weighFlaws returns the flaws without those from this node's probes, while its vote on the host does not count. It
 // also drops them while the host may only lose some packets on the way to this node.
-func (v *Verdicts) weighFlaws(flaws map[TargetID]Flaw) map[TargetID]Flaw {
+func (v *Verdicts) weighFlaws(flaws map[TargetID]Flaw, at clock) map[TargetID]Flaw {
 	self := v.lines.self
 	losesElsewhere := !v.lines.trust[self][ipv4].outvoted[VoteLossy].IsZero()
 	isUnsure := func(c Counted) bool {
-		mayBeLoss := c.Vote.Silent() && (c.wasLossy || !c.Vote.isDead(v.now) || losesElsewhere)
+		mayBeLoss := c.Vote.Silent() && (c.wasLossy || !c.Vote.isDead(at) || losesElsewhere)
 		return c.Observer == self && (c.doubted || c.Vote.worksAgain() || mayBeLoss)
 	}
 

@@ -14,11 +14,12 @@ type input struct {
 	network *Network
 	index   serviceIndex
 	rules   *rules
+	clock   clock
 }
 
 // receive prepares the facts. It is the only place that knows what earlier releases send.
 func receive(r *rules, n *Network, f Facts) *input {
-	in := input{Facts: f, network: n, index: f.indexServices(), rules: r}
+	in := input{Facts: f, network: n, index: f.indexServices(), rules: r, clock: clock{now: f.Now}}
 	in.Sheets = util.Map(f.Sheets, func(h Heard) Heard { return h.sorted().typed().withLosses() })
 	in.Sheets = in.translateSheets()
 
@@ -36,24 +37,28 @@ func (h Heard) withLosses() Heard {
 	return h
 }
 
-func (f *Facts) isFresh(h *Heard) bool { return h.Age <= f.Stale }
-
 // isRecent reports whether an observer was heard so recently that its votes may concern the present trouble.
-func (h *Heard) isRecent() bool { return h.Age <= sameTrouble }
+func (in *input) isRecent(h *Heard) bool { return in.clock.isHeardWithin(h.Age, recentlyHeard) }
 
 // isPending reports whether this node waits for its first result on a service.
 func (f *Facts) isPending(id TargetID) bool { return f.Pending != nil && f.Pending(id) }
 
 // heard reports whether the last heartbeat of an observer is at most this old.
-func (f *Facts) heard(observer string, within time.Duration) bool {
-	return slices.ContainsFunc(f.Sheets, func(h Heard) bool { return h.Sheet.Observer == observer && h.Age <= within })
+func (in *input) heard(observer string, within time.Duration) bool {
+	h := in.sheetOf(observer)
+	return h != nil && in.clock.isHeardWithin(h.Age, within)
+}
+
+// sheetOf returns what was heard from an observer, or nil.
+func (f *Facts) sheetOf(observer string) *Heard {
+	return firstMatch(f.Sheets, func(h *Heard) bool { return h.Sheet.Observer == observer })
 }
 
 // anyVotes reports whether any fresh vote on a target satisfies a condition.
 func (f *Facts) anyVotes(id TargetID, is func(Vote) bool) bool {
 	return slices.ContainsFunc(f.Sheets, func(h Heard) bool {
 		vote, ok := h.voteOn(id)
-		return ok && h.Age <= f.Stale && is(vote)
+		return ok && f.isFresh(&h) && is(vote)
 	})
 }
 
@@ -84,7 +89,7 @@ func awaitLostHeartbeats(in input) input {
 
 	coloLoses := len(own) > 0 && util.Count(own, in.losesPackets) == len(own)
 	if coloLoses || slices.ContainsFunc(in.Before.Services, in.showsOwnLoss) {
-		in.Stale = max(in.Stale, sameTrouble)
+		in.Stale = max(in.Stale, staleDuringLoss)
 	}
 	return in
 }
@@ -109,7 +114,7 @@ func (in *input) hearsPastLoss(own []Target) bool {
 func (in *input) losesPackets(t Target) bool {
 	return slices.ContainsFunc(in.Sheets, func(h Heard) bool {
 		vote, _ := h.voteOn(t.ID)
-		return h.isRecent() && (vote.Silent() || h.Losses.lossOf(t.ID).Again > 0)
+		return in.isRecent(&h) && (vote.Silent() || h.Losses.lossOf(t.ID).Again > 0)
 	})
 }
 

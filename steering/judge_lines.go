@@ -58,7 +58,7 @@ func assessLines(in *input) *lines {
 	l.trust = trusted.table
 	l.isolation = findIsolation(in, blind, before.isolation)
 	l.reconnected = before.reconnected
-	if trusted.hearsAgain || l.hasRejoined(before) {
+	if trusted.hearsAgain || l.hasRejoined(before, in.clock) {
 		l.reconnected = in.Now
 	}
 
@@ -68,15 +68,17 @@ func assessLines(in *input) *lines {
 }
 
 // hasRejoined reports whether this node has just started, or hears others after more than a moment alone.
-func (l *lines) hasRejoined(before *lines) bool {
+func (l *lines) hasRejoined(before *lines, c clock) bool {
 	hasStarted := before.now.IsZero()
-	clockWentBack := before.reconnected.After(l.now)
-	wasAlone := !before.isConnected() && l.now.Sub(before.aloneSince) > time.Second
+	clockWentBack := c.isFuture(before.reconnected)
+	wasAlone := !before.isConnected() && c.isOlder(before.aloneSince, time.Second)
 	return hasStarted || clockWentBack || (wasAlone && l.isConnected())
 }
 
 // hasJustJoined reports whether this node has just started, or has just heard others again.
-func (l *lines) hasJustJoined() bool { return l.now.Sub(l.reconnected) < afterReconnect }
+func (l *lines) hasJustJoined() bool {
+	return clock{now: l.now}.isYounger(l.reconnected, afterReconnect)
+}
 
 // of returns the trust in an observer's votes on a target.
 func (l *lines) of(observer string, t *Target) trust { return l.trust[observer][t.family()] }
@@ -156,7 +158,7 @@ func findIsolation(in *input, blind map[string]bool, before isolation) isolation
 	}
 
 	found.alone = blindAndAlone
-	if c, ok := in.network.Colo(in.Self.Colo); ok && in.Now.Sub(found.aloneSince) >= afterReconnect/2 {
+	if c, ok := in.network.Colo(in.Self.Colo); ok && !in.clock.isYounger(found.aloneSince, afterReconnect/2) {
 		found.homeColo = int(c)
 	}
 	return found

@@ -57,8 +57,9 @@ type lossState struct {
 //	yes             have lost little for a minute; each earlier loss          no
 //	                within the hour doubles this time
 //	any             report anything else                                      as before
-func (l lossState) update(is lossSummary, related bool, now time.Time) lossState {
-	l.ended = util.Filter(l.ended, func(at time.Time) bool { return now.Sub(at) <= relapseWindow })
+func (l lossState) update(is lossSummary, related bool, c clock) lossState {
+	now := c.now
+	l.ended = util.Filter(l.ended, func(at time.Time) bool { return !c.isOlder(at, relapseWindow) })
 	clean := min(maxCleanFor, cleanFor<<min(len(l.ended), 6))
 	if is.failures <= 1 {
 		l.lastLow = now
@@ -69,7 +70,7 @@ func (l lossState) update(is lossSummary, related bool, now time.Time) lossState
 		l.highSince = now
 	}
 
-	if is.refuted && now.Sub(l.since) < sameTrouble {
+	if is.refuted && c.isYounger(l.since, lossRefutedWithin) {
 		l.since = time.Time{}
 	}
 	if is.observers == 0 {
@@ -78,13 +79,13 @@ func (l lossState) update(is lossSummary, related bool, now time.Time) lossState
 
 	switch {
 	case l.since.IsZero():
-		lasted := !l.highSince.IsZero() && (!is.oneSided || now.Sub(l.highSince) >= oneSidedFor)
-		if lasted && now.After(l.ignoredUntil) {
+		lasted := !l.highSince.IsZero() && (!is.oneSided || !c.isYounger(l.highSince, oneSidedFor))
+		if lasted && c.isPast(l.ignoredUntil) {
 			l.since, l.lastHigh = now, now
 		}
 	case is.minute >= cleanAt:
 		l.lastHigh = now
-	case now.Sub(l.since) >= clean && now.Sub(l.lastHigh) >= clean-cleanFor: // is.minute covers the last cleanFor
+	case !c.isYounger(l.since, clean) && !c.isYounger(l.lastHigh, clean-cleanFor): // is.minute covers the last cleanFor
 		l.since, l.ended = time.Time{}, append(l.ended, now)
 	}
 	return l
@@ -100,8 +101,8 @@ type uplinkFamily struct {
 }
 
 // wasFailing reports whether the previous verdict was lossy, or down for at most a minute.
-func (l *uplinkFamily) wasFailing(now time.Time) bool {
-	justDown := l.before.Measured == Down && now.Sub(l.before.measuredSince) <= time.Minute
+func (l *uplinkFamily) wasFailing(c clock) bool {
+	justDown := l.before.Measured == Down && !c.isOlder(l.before.measuredSince, time.Minute)
 	return justDown || !l.before.lossState.since.IsZero()
 }
 
@@ -144,10 +145,10 @@ func judgeLoss(in *input, l *lines, b *ballot, verdicts []Verdict) {
 		}
 	}
 
-	j.failing = util.Filter(j.uplinks, func(u uplinkFamily) bool { return u.wasFailing(in.Now) })
+	j.failing = util.Filter(j.uplinks, func(u uplinkFamily) bool { return u.wasFailing(in.clock) })
 	for _, u := range j.uplinks {
 		is := j.summarize(u)
-		u.verdict.lossState = u.before.lossState.update(is, j.isRelated(u), in.Now)
+		u.verdict.lossState = u.before.lossState.update(is, j.isRelated(u), in.clock)
 		u.verdict.Loss = is.recent
 	}
 	for _, r := range j.rules.moves {
@@ -265,7 +266,7 @@ type arrival struct {
 // Needed by: TestLossThatFollowsTwice
 func undoHarmfulMoves(j *lossJudge) {
 	for _, to := range j.uplinks {
-		if !to.verdict.lossState.since.Equal(j.Now) {
+		if !j.clock.isNow(to.verdict.lossState.since) {
 			continue
 		}
 
@@ -316,11 +317,10 @@ func mayMoveOn(a *arrival) bool {
 //
 // Needed by: second_loss_outlasts_the_first
 func stopIgnoring(j *lossJudge) {
-	now := j.Now
 	for _, to := range j.uplinks {
 		s := to.verdict.lossState
-		goesOn := s.received && s.ignoredUntil.After(now) && !s.highSince.IsZero()
-		clientsHaveLeft := !now.Before(s.ignoredUntil.Add(clientsLeftIn - ignoreFor))
+		goesOn := s.received && j.clock.isFuture(s.ignoredUntil) && !s.highSince.IsZero()
+		clientsHaveLeft := !j.clock.isFuture(s.ignoredUntil.Add(clientsLeftIn - ignoreFor))
 		if !goesOn || !(clientsHaveLeft || j.isRelated(to)) {
 			continue
 		}

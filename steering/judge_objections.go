@@ -83,7 +83,8 @@ func ignoresEarlyVotes(c *count) bool {
 		return false
 	}
 
-	early := util.Count(c.used, func(v Counted) bool { return !v.isBad() && c.Now.Sub(v.Vote.Since) < sameTrouble })
+	isEarly := func(v Counted) bool { return !v.isBad() && c.clock.isYounger(v.Vote.Since, earlyVoteFor) }
+	early := util.Count(c.used, isEarly)
 	return early > 0 && 2*c.badVoters >= c.voters-early
 }
 
@@ -105,9 +106,9 @@ func (c *count) isCertain() bool {
 		return true
 	}
 	return slices.ContainsFunc(c.bad, func(v Counted) bool {
-		hasLasted := !c.was.up || c.was.ramping || c.Now.Sub(v.Vote.Since).Abs() >= oneSidedFor
+		hasLasted := !c.was.up || c.was.ramping || !c.clock.isNear(v.Vote.Since, oneSidedFor)
 		isLossy := v.Vote.State == VoteLossy && v.Vote.Silent()
-		return v.Vote.isDead(c.Now) || (isLossy && hasLasted)
+		return v.Vote.isDead(c.clock) || (isLossy && hasLasted)
 	})
 }
 
@@ -142,10 +143,10 @@ func tieAwaitsNode(c *count) string {
 
 	since := c.bad[0].Vote.Since
 	lostNodeSaidUp := slices.ContainsFunc(c.all, func(v Counted) bool {
-		return !v.Fresh && v.isOutside() && v.reachedAfter(since, c.Now)
+		return !v.Fresh && v.isOutside() && v.reachedAfter(since, c.clock)
 	})
 	hasJustJoined := c.lines.hasJustJoined() && c.was.up
-	lacksBulletin := c.lines.lacksVotes(c.all) && c.Now.Sub(since) < afterReconnect
+	lacksBulletin := c.lines.lacksVotes(c.all) && c.clock.isYounger(since, afterReconnect)
 
 	// If only blind nodes say up, the tie does not wait.
 	seesUp := func(v Counted) bool { return c.saysUp(v) && !c.lines.of(v.Observer, c.target).blind }

@@ -98,10 +98,8 @@ func countVotes(in *input, l *lines, b *ballot) quorums {
 		}
 	}
 
-	for i := range b.services {
-		if s := &b.services[i]; !s.isKept {
-			q.services[i] = c.quorumOf(s.service.Uplink, s.votes[:], s.before)
-		}
+	for i, s := range b.toJudge(in) {
+		q.services[i] = c.quorumOf(s.service.Uplink, s.votes[:], s.before)
 	}
 	return q
 }
@@ -118,7 +116,7 @@ func (c counter) quorumOf(u UplinkIndex, targets []targetVotes, before *Verdict)
 		}
 
 		if len(t.used) > 0 && c.usesVotes(u) {
-			q.found = append(q.found, c.judgeTarget(t, before.historyOf(t.target.ID, q.newVoters, c.Now)))
+			q.found = append(q.found, c.judgeTarget(t, before.historyOf(t.target.ID, q.newVoters, c.clock)))
 		}
 	}
 	return q
@@ -223,9 +221,23 @@ const oneGroup = "one provider group cannot tell whether the colo or its own ups
 
 // quorumMemory is what the third stage remembers about a verdict.
 type quorumMemory struct {
-	confirmed map[TargetID]time.Time // by target: when a full quorum last found it down
-	accusers  []string               // the observers whose votes have taken it down
-	newVoters time.Time              // see lastNewVoters
+	confirmed []confirmation // of the targets that are down
+	accusers  []string       // the observers whose votes have taken it down
+	newVoters time.Time      // see lastNewVoters
+}
+
+// confirmation says when a full quorum last found a target down.
+type confirmation struct {
+	target TargetID
+	at     time.Time
+}
+
+// confirmedAt returns the time of a target's confirmation, and whether the target is down.
+func (m *quorumMemory) confirmedAt(t TargetID) (at time.Time, isDown bool) {
+	if c := firstMatch(m.confirmed, func(c *confirmation) bool { return c.target == t }); c != nil {
+		return c.at, true
+	}
+	return time.Time{}, false
 }
 
 // targetHistory has the facts from earlier verdicts that decide a close vote on a target.
@@ -240,8 +252,8 @@ type targetHistory struct {
 }
 
 // historyOf returns the history of a target. v is the previous verdict, and may be nil.
-func (v *Verdict) historyOf(t TargetID, newVoters, now time.Time) targetHistory {
-	s := targetHistory{awaits: now.Sub(newVoters) < 2*tieDelay}
+func (v *Verdict) historyOf(t TargetID, newVoters time.Time, c clock) targetHistory {
+	s := targetHistory{awaits: c.isYounger(newVoters, 2*tieDelay)}
 	if v == nil {
 		return s
 	}
@@ -251,7 +263,7 @@ func (v *Verdict) historyOf(t TargetID, newVoters, now time.Time) targetHistory 
 	isHeldSilent := v.Stale && v.failure == gradeHidden && !v.Lossy
 	hasNeverAnswered := v.unreached && v.Measured == Unknown
 	switch {
-	case v.isConfirmed(t, now) || isHeldSilent || hasNeverAnswered:
+	case v.isConfirmed(t, c) || isHeldSilent || hasNeverAnswered:
 		s.state = VoteDown
 	case v.Lossy:
 		s.state = VoteLossy
@@ -285,8 +297,9 @@ const confirmedFor = 10 * time.Minute
 // isConfirmed reports whether a full quorum found the target down within confirmedFor, and the target has stayed down
 // since. A node that has just started does not know of that quorum. It agrees with the others again after confirmedFor
 // at the latest.
-func (v *Verdict) isConfirmed(t TargetID, now time.Time) bool {
-	return v != nil && !v.confirmed[t].IsZero() && now.Sub(v.confirmed[t]) <= confirmedFor
+func (v *Verdict) isConfirmed(t TargetID, c clock) bool {
+	at, _ := v.confirmedAt(t)
+	return !at.IsZero() && !c.isOlder(at, confirmedFor)
 }
 
 // confirm returns when a full quorum last found each target down.
@@ -295,17 +308,13 @@ func (v *Verdict) isConfirmed(t TargetID, now time.Time) bool {
 //	not down                                        -
 //	down, with a full quorum                        now
 //	down, because it was confirmed before           as before
-func (v *Verdict) confirm(targets []targetVerdict, now time.Time) map[TargetID]time.Time {
-	var list map[TargetID]time.Time
+func (v *Verdict) confirm(targets []targetVerdict, now time.Time) (list []confirmation) {
 	for _, t := range util.Filter(targets, func(t targetVerdict) bool { return t.state == Down }) {
-		if list == nil {
-			list = map[TargetID]time.Time{}
-		}
-
-		list[t.target.ID] = now
+		at := now
 		if t.byHistory {
-			list[t.target.ID] = v.confirmed[t.target.ID]
+			at, _ = v.confirmedAt(t.target.ID)
 		}
+		list = append(list, confirmation{t.target.ID, at})
 	}
 	return list
 }

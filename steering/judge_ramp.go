@@ -35,11 +35,11 @@ func (r Ramp) summary(now time.Time) string {
 }
 
 // atTime returns the ramp at a later time, or none if it is over.
-func (r Ramp) atTime(now time.Time) Ramp {
-	if !r.End.After(now) {
+func (r Ramp) atTime(c clock) Ramp {
+	if !c.isFuture(r.End) {
 		return Ramp{}
 	}
-	r.Back = uint8(Slices * max(now.Sub(r.Start), 0) / r.End.Sub(r.Start))
+	r.Back = uint8(Slices * max(c.since(r.Start), 0) / r.End.Sub(r.Start))
 	return r
 }
 
@@ -76,7 +76,7 @@ func (d *damping) rampAfterFailure(measured State) (last Ramp) {
 		return Ramp{}
 	}
 	before := cmp.Or(d.before, &noVerdict)
-	if r := before.Ramp.atTime(d.Now); r.Active() {
+	if r := before.Ramp.atTime(d.clock); r.Active() {
 		return r
 	}
 
@@ -92,7 +92,7 @@ func (d *damping) rampAfterFailure(measured State) (last Ramp) {
 		for _, r := range d.rules.rampVotes {
 			votes = util.Filter(votes, func(c Counted) bool { return r.apply(d, c) })
 		}
-		if r := targetRamp(votes, d.Ramp, d.Now); r.End.After(last.End) {
+		if r := targetRamp(votes, d.Ramp, d.clock); r.End.After(last.End) {
 			last = r
 		}
 	}
@@ -105,8 +105,8 @@ func (d *damping) rampAfterFailure(measured State) (last Ramp) {
 // Needed by: ramp_after_a_mistake
 func wasMistake(d *damping) bool {
 	v := d.before
-	isFirst := len(v.changes) > 0 && d.Now.Sub(v.changes[0]) < sameTrouble
-	return d.uplink == NoUplink && (isFirst || d.Now.Sub(v.Since) < time.Second)
+	isFirst := len(v.changes) > 0 && d.clock.isYounger(v.changes[0], mistakeEndsWithin)
+	return d.uplink == NoUplink && (isFirst || d.clock.isYounger(v.Since, time.Second))
 }
 
 // showsReturn accepts a vote for the ramp only if clients have really left, which this node knows best. Otherwise a
@@ -120,7 +120,7 @@ func showsReturn(d *damping, c Counted) bool {
 	case before == nil:
 		return true
 	case before.Measured == Down || isOwn:
-		wasBrief := isOwn && d.Now.Sub(before.measuredSince) < tieDelay
+		wasBrief := isOwn && d.clock.isYounger(before.measuredSince, tieDelay)
 		return c.Vote.Rose && before.Measured > Up && !wasBrief
 	default:
 		wasMissed := d.lines.hasJustJoined() && c.Vote.Since.Before(d.lines.reconnected)
@@ -141,7 +141,7 @@ func showsReturn(d *damping, c Counted) bool {
 //
 // After one failure, the ramp takes the time first. Each further failure doubles this time, up to maxRampFactor times
 // as long. The number of failures is the median of Vote.Falls among the votes that rose.
-func targetRamp(counted []Counted, first time.Duration, now time.Time) Ramp {
+func targetRamp(counted []Counted, first time.Duration, at clock) Ramp {
 	up := util.Filter(counted, func(c Counted) bool { return c.Vote.State == VoteUp && (c.isOutside() || c.Vote.Rose) })
 	rose := util.Filter(util.Map(up, func(c Counted) Vote { return c.Vote }), func(v Vote) bool { return v.Rose })
 	if first <= 0 || 2*len(rose) <= len(up) {
@@ -153,11 +153,13 @@ func targetRamp(counted []Counted, first time.Duration, now time.Time) Ramp {
 	doublings := min(max(falls, 1)-1, maxRampFactor)
 	length := min(first<<doublings, maxRampFactor*first)
 
-	if start.Sub(now) > length {
+	if at.isFuture(start.Add(-length)) {
 		return Ramp{}
 	}
-	start = earlier(start, now)
-	return Ramp{Start: start, End: start.Add(length)}.atTime(now)
+	if at.isFuture(start) {
+		start = at.read()
+	}
+	return Ramp{Start: start, End: start.Add(length)}.atTime(at)
 }
 
 // median returns the lower median of a list that is not empty.

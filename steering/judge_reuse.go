@@ -1,76 +1,219 @@
 package steering
 
 import (
-	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 )
 
-// This file lets Judge reuse the verdicts on services whose votes have not changed.
+// In a mass failure, tens of thousands of services are down, and few of them change from one judgement to the next. So
+// Judge reuses the verdict on a service if a new judgement would give the same. It depends on these things:
+//
+//	the verdict depends on                 it is reused
+//	the previous verdict                   once a judgement has repeated that, see allowedReuse
+//	the time                               until the clock would give another answer
+//	its votes, and drains                  while the votes stay the same, and it is not drained
+//	the lines, and other common facts      while these stay the same, see sharesFacts
+//	the times in the trust of observers    while these say the same about its votes
+//	the defects, which other votes show    while these say the same about its votes, see defects.repeat
+//
+// A rule that reads anything else must call clock.mayChangeAnyTime.
 
-const (
-	// settleTime is added to Facts.Stale. Once a vote is older than the sum, its age no longer affects a verdict.
-	settleTime = 3 * time.Second
-	// keepTime is how long Judge reuses a verdict. The limit keeps the times in the verdict recent. Some verdicts are
-	// reused up to twice as long, to spread the work.
-	keepTime = 10 * time.Second
-)
+// reuse says whether the next judgement may reuse a verdict. The zero value forbids it.
+type reuse struct {
+	until      time.Time
+	wasPending bool // see Facts.Pending
+	isReused   bool // this judgement has reused it
+}
+
+func (r *reuse) mayBeReused() bool { return !r.until.IsZero() }
 
 // basis records the input from which the verdicts on services were made. It is immutable.
 type basis struct {
-	sheets []Heard
-	common string // all other input as text, except for the time and the roster
+	commonFacts
+	sheets    []Heard
+	addresses map[string][]netip.Addr
 }
 
-// keptUntil returns until when Judge may reuse a new verdict on a service, provided that the votes and other input stay
-// the same.
-func (s *ServiceVerdict) keptUntil(f *Facts) time.Time {
-	recent := func(c Counted) bool { return f.Now.Sub(c.Vote.Since) < f.Stale+settleTime }
-	allUp := s.State == Up && !slices.ContainsFunc(s.Votes, Counted.isBad)
-	mayChange := f.Now.Sub(s.newVoters) < settleTime || s.Ramp.Active() || s.Turning || s.State == Drained
-	if allUp || mayChange || slices.ContainsFunc(s.Votes, recent) {
-		return time.Time{}
-	}
-	return f.Now.Add(keepTime + time.Duration(s.ID%TargetID(keepTime)))
+type commonFacts struct {
+	network *Network
+	roster  *Roster
+	sites   Digest
+	self    Member
+
+	stale, ramp           time.Duration
+	isAsked, hasLossyHost bool
 }
 
-// findKept returns the basis of this judgement, and the sorted IDs of the services that keep their previous verdict.
-//
-// In a mass failure, tens of thousands of services are down, and few of them change from one judgement to the next. So
-// Judge reuses a verdict if its votes are the same, unless time alone could change it.
-func findKept(in *input, l *lines) (now basis, kept []TargetID) {
-	if len(in.Services) <= fewServices {
-		return basis{}, nil
+func newBasis(in *input) *basis {
+	common := commonFacts{
+		network:      in.network,
+		roster:       in.index.roster,
+		sites:        in.Map,
+		self:         in.Self,
+		stale:        in.Stale,
+		ramp:         in.Ramp,
+		isAsked:      in.isAskedWhileAlone(),
+		hasLossyHost: in.hasLossyHost(),
+	}
+	return &basis{common, in.Sheets, maps.Clone(in.Addresses)}
+}
+
+// allowedReuse returns how a new verdict may be reused. A verdict is part of the input of the next one. So it is stable
+// only if it repeats the previous one.
+func (s *ServiceVerdict) allowedReuse(in *input, l *lines, own *serviceVotes) reuse {
+	// Other services lose their own verdict, see notableServices, or are too few to matter.
+	isPlainUp := s.State == Up && !slices.ContainsFunc(s.Votes, Counted.isBad)
+	staysNotable := s.isTroubled() || (own.isListed && !isPlainUp)
+
+	at := clock{now: in.Now}
+	mayLast := !s.Turning && s.State != Drained && at.isFuture(own.until)
+	if !staysNotable || !mayLast || own.before == nil || own.before.Reason != s.Reason {
+		return reuse{}
 	}
 
-	common := fmt.Append(nil, l.alone, l.hasJustJoined(), l.unreliable, l.trust, in.Stale, in.Ramp, in.Map)
-	for _, h := range in.Sheets {
-		common = fmt.Append(common, h.Sheet.Observer, h.Sheet.Colo, in.isFresh(&h), h.Bulletin != nil)
+	// Unless time has passed, renew cannot tell which times move.
+	repeated := *own.before
+	repeated.renew(in, l)
+	if !at.isPast(in.Before.now) || !reflect.DeepEqual(&repeated, &s.Verdict) {
+		return reuse{}
 	}
-	now = basis{slices.Clone(in.Sheets), string(common)}
+	return reuse{until: own.until, wasPending: in.isPending(s.ID)}
+}
 
+// renew updates a copy of a previous verdict: it moves the times that each judgement records again.
+func (v *Verdict) renew(in *input, l *lines) {
+	last := clock{now: in.Before.now}
+	move := func(t time.Time) time.Time {
+		if last.isNow(t) {
+			return in.Now
+		}
+		return t
+	}
+
+	if !v.Stale && v.Measured != Unknown {
+		v.Seen = in.Now.Truncate(time.Second)
+		if l.isConnected() {
+			v.lastConnected.seen = v.Seen
+		}
+	}
+	v.cuts.last = move(v.cuts.last)
+	v.undrained = time.Time{} // noteUndrains sets it for all verdicts
+
+	v.confirmed = slices.Clone(v.confirmed)
+	for i := range v.confirmed {
+		v.confirmed[i].at = move(v.confirmed[i].at)
+	}
+
+	v.Votes = slices.Clone(v.Votes)
+	for i := range v.Votes {
+		c := &v.Votes[i]
+		c.doubtedAt = move(c.doubtedAt)
+		if h := in.sheetOf(c.Observer); h != nil {
+			c.Age = h.Age
+		}
+	}
+}
+
+// findKept returns the sorted IDs of the services that can keep their previous verdict, unless the defects differ.
+func findKept(in *input, l *lines, b *basis) (kept []TargetID) {
 	old := in.Before
-	if old == nil || old.basis.common != now.common {
-		return now, nil
+	if old == nil || old.basis == nil || in.clock.isFuture(old.now) {
+		return nil
 	}
-	hasSameTargets := old.network == in.network && old.index.roster == in.index.roster
-	if !hasSameTargets || len(old.lines.badBorders[ipv4])+len(old.lines.badBorders[ipv6]) > 0 {
-		return now, nil
+	if !b.sharesFacts(old.basis, in) || !l.isLike(&old.lines) {
+		return nil
 	}
 
-	changed, buckets := now.changesSince(&old.basis)
+	changed, buckets := b.changesSince(old.basis)
 	for e := range in.drainedAddresses() {
 		for _, s := range in.index.roster.with(e) {
 			changed[s.ID] = true
 		}
 	}
+
+	moved := l.trust.movedSince(old.lines.trust)
 	for i := range old.Services {
 		s := &old.Services[i]
-		if left := s.kept.Sub(in.Now); left > 0 && left <= 2*keepTime && !changed[s.ID] && !buckets[s.ID.Bucket()] {
+		hasSameVotes := !changed[s.ID] && !buckets[s.ID.Bucket()]
+		if in.clock.isFuture(s.until) && hasSameVotes && s.wasPending == in.isPending(s.ID) && !moved.affects(s) {
 			kept = append(kept, s.ID)
 		}
 	}
-	return now, kept
+	return kept
+}
+
+// sharesFacts reports whether two judgements have the same observers, and the same facts that concern all services.
+func (b *basis) sharesFacts(old *basis, in *input) bool {
+	isSameObserver := func(is, was Heard) bool {
+		isSameNode := is.Sheet.Observer == was.Sheet.Observer && is.Sheet.Colo == was.Sheet.Colo
+		return isSameNode && in.isFresh(&is) == in.isFresh(&was) && (is.Bulletin == nil) == (was.Bulletin == nil)
+	}
+	return b.commonFacts == old.commonFacts && slices.EqualFunc(b.sheets, old.sheets, isSameObserver) &&
+		maps.EqualFunc(b.addresses, old.addresses, slices.Equal)
+}
+
+// isLike reports whether the lines are the same for all services. That leaves the times in the trust.
+func (l *lines) isLike(old *lines) bool {
+	steady := func(of lines) lines {
+		of.now, of.needsProbes, of.trust = time.Time{}, nil, maps.Clone(of.trust)
+		for name, both := range of.trust {
+			for f := range both {
+				both[f].since, both[f].outvoted = time.Time{}, nil
+			}
+			of.trust[name] = both
+		}
+		return of
+	}
+	return l.hasJustJoined() == old.hasJustJoined() && reflect.DeepEqual(steady(*l), steady(*old))
+}
+
+// movedTrust has the observers whose trust has other times than before. These times move with the clock and with each
+// new loss, but concern few votes.
+type movedTrust map[string]*struct{ was, is [families]trust }
+
+func (s trustTable) movedSince(old trustTable) movedTrust {
+	moved := movedTrust{}
+	for name, is := range s {
+		if was := old[name]; !reflect.DeepEqual(was, is) {
+			moved[name] = &struct{ was, is [families]trust }{was, is}
+		}
+	}
+	return moved
+}
+
+// affects reports whether the trust now says something else about a vote on a service.
+func (m movedTrust) affects(s *ServiceVerdict) bool {
+	for i := range s.Votes {
+		c := &s.Votes[i]
+		both := m[c.Observer]
+		if both == nil {
+			continue
+		}
+
+		was, is := &both.was[s.family()], &both.is[s.family()]
+		isOutvotedAlike := was.outvotes(c.Vote, c.doubted) == is.outvotes(c.Vote, c.doubted)
+		if !isOutvotedAlike || was.doubts(c.Vote) != is.doubts(c.Vote) {
+			return true
+		}
+	}
+	return false
+}
+
+// repeat reports whether earlier votes meet the same defects again. If so, it learns from them again.
+func (d defects) repeat(votes []Counted, now time.Time) bool {
+	for i := range votes {
+		if _, isDefect := d[votes[i].defect()]; isDefect != votes[i].wasDefect {
+			return false
+		}
+	}
+
+	for i := range votes {
+		d.learn(&votes[i], now)
+	}
+	return true
 }
 
 // changesSince returns the targets and buckets on which votes may have changed. b and old must have the same observers.

@@ -248,7 +248,7 @@ const (
 func (n *Network) AssignBuckets(r *Roster, f *Facts, present *[Buckets]bool) (mine [Buckets]bool) {
 	var nodes, candidates []bucketCandidate
 	for i := range f.Sheets {
-		if h := &f.Sheets[i]; h.Age <= f.Stale {
+		if h := &f.Sheets[i]; f.isFresh(h) {
 			colo := n.coloOfMember(Member{Colo: h.Sheet.Colo})
 			nodes = append(nodes, bucketCandidate{
 				Heard:     h,
@@ -261,7 +261,8 @@ func (n *Network) AssignBuckets(r *Roster, f *Facts, present *[Buckets]bool) (mi
 	}
 
 	wanted := bucketObservers
-	allLate := util.Count(nodes, func(c bucketCandidate) bool { return c.Age <= f.Stale/2 }) == 1
+	isOnTime := func(c bucketCandidate) bool { return clock{now: f.Now}.isHeardWithin(c.Age, f.Stale/2) }
+	allLate := util.Count(nodes, isOnTime) == 1
 	if f.Before != nil && (f.Before.needsObservers || allLate) && len(r.services) <= fewServices {
 		wanted = mostObservers
 	}

@@ -18,8 +18,8 @@ type ServiceVerdict struct {
 	Verdict
 	Site Site // of an address outside all colos
 
-	kept       time.Time // until when Judge may reuse this verdict, see keptUntil
-	onlyItself bool      // no node votes but the one on its server, and no edit explains that
+	reuse
+	onlyItself bool // no node votes but the one on its server, and no edit explains that
 }
 
 // isUnprobed reports whether the other address of the server says more than this verdict. Many nodes have no IPv6.
@@ -30,26 +30,26 @@ func (s *ServiceVerdict) isUnprobed() bool {
 // finishServices applies the drains of services, and decides where more probes are needed. If there are many services,
 // those that notableServices omits share one verdict for each bucket.
 func (v *Verdicts) finishServices(in *input, b *ballot) {
-	drains, hasLossyHost := in.drainedAddresses(), in.hasLossyHost()
-	for i := range v.Services {
-		if b.services[i].isKept {
-			continue
-		}
-
+	drains := in.drainedAddresses()
+	for i, own := range b.toJudge(in) {
 		s := &v.Services[i]
 		if o, ok := drains[s.endpoint()]; ok {
 			s.drainBy(o)
 		} else if o, ok := drains[endpoint{source: s.source}]; ok {
 			s.drainBy(o)
 		}
-		s.noteTimes(b.services[i].before, in.Now)
+		s.noteTimes(own.before, in.Now)
 		if s.Measured == Unknown {
-			s.awaitFirstAnswer(&in.Facts, b.services[i].before, hasLossyHost)
+			s.awaitFirstAnswer(in, own.before, b.basis.hasLossyHost)
 		}
 
 		hasOnlyOwnVote := len(s.Votes) == 1 && s.Votes[0].fromItself
 		s.onlyItself = hasOnlyOwnVote && (len(v.lines.unread) > 0 || !in.checksDiffer(in.index.roster, s.ID))
-		s.kept = s.keptUntil(&in.Facts)
+		s.reuse = s.allowedReuse(in, &v.lines, own)
+	}
+
+	if firstMatch(v.Services, (*ServiceVerdict).mayBeReused) != nil {
+		v.basis = b.basis
 	}
 
 	hasBadVote := func(s ServiceVerdict) bool { return slices.ContainsFunc(s.Votes, Counted.isBad) }
@@ -64,11 +64,11 @@ func (v *Verdicts) finishServices(in *input, b *ballot) {
 }
 
 // awaitFirstAnswer marks a service without a verdict as unreached if its first answer is late. before may be nil.
-func (s *ServiceVerdict) awaitFirstAnswer(f *Facts, before *Verdict, hasLossyHost bool) {
+func (s *ServiceVerdict) awaitFirstAnswer(in *input, before *Verdict, hasLossyHost bool) {
 	if len(s.Votes) == 0 && before != nil && len(before.Votes) > 0 {
-		s.Since = f.Now // this node has discarded its vote, and probes again
+		s.Since = in.Now // this node has discarded its vote, and probes again
 	}
-	if f.Now.Sub(s.Since) >= FirstAnswer && f.isPending(s.ID) && !hasLossyHost {
+	if !in.clock.isYounger(s.Since, FirstAnswer) && in.isPending(s.ID) && !hasLossyHost {
 		s.unreached = true
 	}
 }
@@ -91,7 +91,7 @@ func (in *input) doubtfulAmong(services []ServiceVerdict) map[TargetID]bool {
 	doubtful := map[TargetID]bool{}
 	for i := range services {
 		for _, c := range services[i].Votes {
-			isNews := c.Fresh && c.Observer != in.Self.Name && in.Now.Sub(c.Vote.Since) <= sameTrouble
+			isNews := c.Fresh && c.Observer != in.Self.Name && !in.clock.isOlder(c.Vote.Since, extraProbesFor)
 			if !isNews || c.explained || !c.Vote.isLosing() {
 				continue
 			}
@@ -122,7 +122,7 @@ func (v *Verdicts) judgeBuckets(f *Facts) {
 
 	for i := range c.buckets {
 		observers := util.Count(f.Sheets, func(h Heard) bool {
-			return h.Age <= f.Stale && c.roster.probedBy(&h, uint8(i))
+			return f.isFresh(&h) && c.roster.probedBy(&h, uint8(i))
 		})
 		if reasons[observers] == "" {
 			reasons[observers] = withCount("up", nil, observers)

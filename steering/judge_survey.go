@@ -131,7 +131,7 @@ func (s *surveyor) addListed(to *survey, vote Vote, service *Service) {
 }
 
 func (s *surveyor) hasJustRisen(v Vote) bool {
-	return v.Rose && !v.Turning && s.Now.Sub(v.Since) < togetherWithin/2
+	return v.Rose && !v.Turning && s.clock.isYounger(v.Since, togetherWithin/2)
 }
 
 // addWitnesses adds the votes on witnesses. One that has just recovered counts as lossy, from its first success.
@@ -183,7 +183,7 @@ func (s *survey) commonWrongAnswer() Vote {
 
 // failsAlone reports whether the other family has worked since this one was lost: for probes, or for queries.
 func (s *survey) failsAlone(other *survey, since time.Time, f *Facts) bool {
-	lostAt := since.Add(sameTrouble)
+	lostAt := since.Add(witnessLead)
 	otherGetsAnswers := other.reaches() && (other.losses == nil || other.probed > len(other.losses))
 	onlyOtherGetsQueries := f.Asked[s.family].Before(lostAt) && f.Asked[other.family].After(lostAt)
 	return otherGetsAnswers || (s.witnesses != nil && onlyOtherGetsQueries)
@@ -298,8 +298,8 @@ func (s *survey) isOwn(vote Vote) bool {
 }
 
 // isDead reports whether a target has been down and silent for so long that other nodes could object.
-func (v Vote) isDead(now time.Time) bool {
-	return v.State == VoteDown && v.Silent() && now.Sub(v.Since).Abs() >= tieDelay
+func (v Vote) isDead(c clock) bool {
+	return v.State == VoteDown && v.Silent() && !c.isNear(v.Since, tieDelay)
 }
 
 // isSteadyUp reports whether a vote is up, and not about to fall.

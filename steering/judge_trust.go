@@ -1,7 +1,6 @@
 package steering
 
 import (
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -46,27 +45,20 @@ func (s trust) doubts(v Vote) bool {
 	return s.doubtful && !v.answered() && (v.State == VoteLossy || fellSince)
 }
 
+// outvotes reports whether the observer, at the time of v, has lost a host that another node reaches. For a vote that
+// was doubted already, a later loss counts, too.
+func (s trust) outvotes(v Vote, wasDoubted bool) bool {
+	at, isKnown := s.outvoted[v.State]
+	lag := at.Sub(v.Since)
+	return isKnown && (lag.Abs() < afterReconnect || (lag > 0 && wasDoubted))
+}
+
 // trustTable has the trust in each observer, by name.
 type trustTable map[string][families]trust
 
 func (s trustTable) anyDoubtful() bool {
 	doubtful := func(both [families]trust) bool { return both[ipv4].doubtful || both[ipv6].doubtful }
 	return slices.ContainsFunc(slices.Collect(maps.Values(s)), doubtful)
-}
-
-// String lists the doubtful observers. It omits the times, so that findKept can compare two tables.
-func (s trustTable) String() string {
-	var list []string
-	for name, both := range s {
-		for f, trust := range both {
-			if trust.doubtful || trust.defect.Cause != 0 || len(trust.accusers) > 0 {
-				list = append(list, fmt.Sprint(name, f, trust.doubtful, trust.blind, trust.defect, len(trust.accusers)))
-			}
-		}
-	}
-
-	slices.Sort(list)
-	return strings.Join(list, " ")
 }
 
 // trusted is the result of findTrust.
@@ -78,7 +70,7 @@ type trusted struct {
 
 func findTrust(in *input, before *lines) trusted {
 	surveys := util.Map(in.Sheets, func(h Heard) [families]survey { return surveyOf(in, &h) })
-	isLone := util.Count(in.Sheets, func(h Heard) bool { return h.isRecent() }) == 1
+	isLone := util.Count(in.Sheets, func(h Heard) bool { return in.isRecent(&h) }) == 1
 
 	found := trusted{table: trustTable{}, blind: map[string]bool{}}
 	for i := range in.Sheets {
@@ -181,7 +173,7 @@ func (c *trustCheck) corrected(f family) trust {
 // hearsAgain reports whether the observer was deaf for more than a moment, and no longer is.
 func (c *trustCheck) hearsAgain(f family) bool {
 	was := c.before[f]
-	return was.deaf && !c.found[f].deaf && c.Now.Sub(was.since) > afterReconnect+c.Stale
+	return was.deaf && !c.found[f].deaf && c.clock.isOlder(was.since, afterReconnect+c.Stale)
 }
 
 // blindIfDeaf makes an observer blind that says that it hears no other node. If its line drops all that comes in, its
@@ -291,16 +283,16 @@ func (e *evidence) hasLostAny() bool {
 // recentSince returns the time from which losses may have one cause. If the observer still reaches some hosts, only
 // recent losses count: with long probe intervals, its other votes may be out of date.
 func (e *evidence) recentSince() time.Time {
-	now := e.in.Now
+	c := e.in.clock
 	if e.hasLossyVote() && (e.reaches() || e.other.reaches()) {
-		return now.Add(-sameTrouble)
+		return c.ago(lossyLineExplains)
 	}
 	if e.reaches() || len(e.losses) == 0 {
-		return now.Add(-togetherWithin)
+		return c.ago(togetherWithin)
 	}
 
-	last := slices.MaxFunc(e.losses, func(a, b loss) int { return a.fell(now).Compare(b.fell(now)) })
-	return last.fell(now).Add(-togetherWithin)
+	last := slices.MaxFunc(e.losses, func(a, b loss) int { return c.fell(a.Vote).Compare(c.fell(b.Vote)) })
+	return c.fell(last.Vote).Add(-togetherWithin)
 }
 
 // weakSince narrows the time that weak evidence explains, because a lossy line still carries packets.
@@ -309,7 +301,7 @@ func (e *evidence) weakSince(since time.Time) time.Time {
 	case slices.ContainsFunc(e.losses, loss.hasEnded):
 		return endOfTime
 	case e.hasLossyVote():
-		return e.in.Now.Add(-sameTrouble)
+		return e.in.clock.ago(lossyLineExplains)
 	default:
 		return since
 	}
@@ -319,7 +311,7 @@ func (e *evidence) countOwnLosses(since time.Time) {
 	var hosts few[endpoint]
 	var networks few[foreignNetwork]
 	for _, l := range e.losses {
-		if len(networks) < several && l.fell(e.in.Now).After(since) && e.isOwn(l.Vote) {
+		if len(networks) < several && e.in.clock.fell(l.Vote).After(since) && e.isOwn(l.Vote) {
 			hosts.add(l.service.endpoint())
 			networks.add(networkOf(l.service, e.in.index.sites[l.Target]))
 		}
@@ -329,15 +321,15 @@ func (e *evidence) countOwnLosses(since time.Time) {
 
 // weigh reports whether a witness has failed together with a host, and from when it explains down votes.
 func (e *evidence) weigh(w Vote) (since time.Time, failsWithHosts bool) {
-	now := e.in.Now
+	c := e.in.clock
 	answers := w.State == VoteLossy || w.worksAgain()
-	hasJustChanged := now.Sub(w.Since) <= afterReconnect
+	hasJustChanged := !c.isOlder(w.Since, afterReconnect)
 	if answers && hasJustChanged && e.before.witnessed { // services take longer to show a return
 		return e.before.since, true
 	}
 
-	since = w.fell(now).Add(-sameTrouble)
-	explains := func(l loss) bool { return witnessExplains(e.in.network, w, l, now) }
+	since = c.fell(w).Add(-witnessLead)
+	explains := func(l loss) bool { return witnessExplains(e.in.network, w, l, c) }
 	failsWithHosts = e.isOwn(w) && slices.ContainsFunc(e.losses, explains)
 	if failsWithHosts && w.worksAgain() && !hasJustChanged {
 		since = endOfTime
@@ -384,20 +376,16 @@ func findsFaultsEverywhere(e *evidence) bool {
 	return losesPackets && reachesNone && (isUnaccused || e.before.doubtful)
 }
 
-// sameTrouble is the longest time between the failures of a witness and a service that still suggests a common cause.
-// The service's probe interval is added to it.
-const sameTrouble = 10 * time.Second
-
 // ProbesToMend is the number of recent probes that show whether a lossy target works again. It may lose one of them.
 const ProbesToMend = 20
 
 // witnessExplains reports whether a witness failed at the same time as a service.
-func witnessExplains(n *Network, w Vote, l loss, now time.Time) bool {
+func witnessExplains(n *Network, w Vote, l loss, c clock) bool {
 	interval := n.intervalOf(l.service.Check)
 	if w.worksAgain() && l.State == VoteLossy {
-		return w.State == VoteDown || now.Sub(w.Since) <= sameTrouble+ProbesToMend*interval
+		return w.State == VoteDown || !c.isOlder(w.Since, witnessMendsWithin+ProbesToMend*interval)
 	}
-	return l.fell(now).Sub(w.fell(now)).Abs() <= sameTrouble+interval
+	return c.fell(l.Vote).Sub(c.fell(w)).Abs() <= withWitnessWithin+interval
 }
 
 // intervalOf returns the time between two probes of a check, but at least that of the default check.

@@ -71,7 +71,8 @@ func TestWitnessExplainsLossOfSlowCheck(t *testing.T) {
 	fell := Vote{State: VoteDown, Since: now.Add(-2 * time.Minute), Detail: "timeout"}
 
 	for check, want := range map[string]bool{"slow": true, "quick": false} {
-		if got := witnessExplains(n, witness, loss{fell, &Service{Target: Target{Check: check}}}, now); got != want {
+		lost := loss{fell, &Service{Target: Target{Check: check}}}
+		if got := witnessExplains(n, witness, lost, clock{now: now}); got != want {
 			t.Errorf("check %s: %t", check, got)
 		}
 	}

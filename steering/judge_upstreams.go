@@ -96,7 +96,7 @@ func (set uplinkSet) measureUpstream(
 	found, failing := a.failedUpstreams[name]
 	failed := before.Measured == UpstreamFailing
 
-	u.changes, u.Evidence = before.changes.withinWindow(now), before.Evidence
+	u.changes, u.Evidence = before.changes.withinWindow(clock{now: now}), before.Evidence
 	kept := failed && !failing && u.changes.mustWait()
 	if failing != failed && !kept {
 		u.changes = append(u.changes, now)

@@ -126,6 +126,10 @@ type Counted struct {
 	wasLossy   bool // it is lossy, or has just been
 	fromItself bool // the observer runs on the host of the target
 
+	wasDefect     bool // its answer was known as a defect of the observer when the vote was weighed
+	provesDefect  bool // it shows that the answer is one
+	refutesDefect bool // it shows that the answer is none
+
 	doubtedAt time.Time // when there was last evidence for doubted
 	refuted   VoteState // in which other nodes have shown it to be the fault of its path; VoteUp: none
 }
@@ -135,8 +139,8 @@ func (c Counted) awaitsPage() bool { return c.Vote.Cause == CauseOverdue }
 func (c Counted) isBad() bool { return c.Vote.State != VoteUp }
 
 // reachedAfter reports whether the observer found the target up when it was last heard, and that was after a time.
-func (c Counted) reachedAfter(t, now time.Time) bool {
-	return c.Vote.State == VoteUp && !c.Vote.Turning && now.Sub(t) > c.Age
+func (c Counted) reachedAfter(t time.Time, at clock) bool {
+	return c.Vote.State == VoteUp && !c.Vote.Turning && at.isHeardAfter(c.Age, t)
 }
 
 func (c Counted) isOutside() bool { return !c.fromItself }
@@ -154,7 +158,7 @@ type Verdicts struct {
 	// The input.
 	network       *Network
 	now           time.Time
-	basis         basis
+	basis         *basis // nil: no verdict can be reused
 	index         serviceIndex
 	addressCounts *addressCounts      // nil: not needed yet
 	left          map[string][]string // by name with return=manual: the addresses and colos that its clients have left
@@ -308,7 +312,7 @@ func (v *Verdicts) IsDown(n *Network, id TargetID) bool {
 		return false
 	}
 
-	_, down := verdict.confirmed[id]
+	_, down := verdict.confirmedAt(id)
 	isRestoredDown := len(verdict.confirmed) == 0 && verdict.Measured == Down // it does not say which targets are
 	return down || isRestoredDown
 }
@@ -579,8 +583,8 @@ func (v *Verdicts) SupposeAmong(among []Service, uplinks []UplinkIndex, isDown f
 
 	among = slices.SortedFunc(slices.Values(among), func(a, b Service) int { return cmp.Compare(a.ID, b.ID) })
 	for _, s := range slices.CompactFunc(among, func(a, b Service) bool { return a.ID == b.ID }) {
-		if now := v.OfService(s.ID); now != nil && isDown(s) {
-			w.Services = append(w.Services, ServiceVerdict{Service: s, Verdict: now.assumedDown(), Site: v.SiteOf(s.ID)})
+		if is := v.OfService(s.ID); is != nil && isDown(s) {
+			w.Services = append(w.Services, ServiceVerdict{Service: s, Verdict: is.assumedDown(), Site: v.SiteOf(s.ID)})
 		} else if listed := v.listed(s.ID); listed != nil {
 			w.Services = append(w.Services, *listed)
 		}
@@ -736,7 +740,7 @@ func Recall(n *Network, services []Service, list []Remembered) *Verdicts {
 			if r.Service == 0 && n.placeOf(UplinkIndex(u)) == r.Uplink {
 				v.Uplinks[u] = r.verdict()
 				if of := targetsOf(n, UplinkIndex(u)); r.Company == Down && r.Measured == Down && len(of) == 1 {
-					v.Uplinks[u].confirmed = map[TargetID]time.Time{of[0].ID: r.Seen}
+					v.Uplinks[u].confirmed = []confirmation{{of[0].ID, r.Seen}}
 				}
 			}
 		}
@@ -772,7 +776,7 @@ func (v *Verdicts) RecallLate(services []Service, list []Remembered) (with *Verd
 // Bare returns a copy of the verdicts without their votes. The copy takes little memory, and is enough for answers.
 func (v *Verdicts) Bare() *Verdicts {
 	bare := *v
-	bare.basis = basis{}
+	bare.basis = nil
 	bare.Uplinks, bare.Services = slices.Clone(v.Uplinks), slices.Clone(v.Services)
 
 	for u := range bare.Uplinks {

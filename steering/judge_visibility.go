@@ -67,7 +67,7 @@ func visibilityOf(n *Network, colo string, votes []Vote) (s visibility) {
 	}
 
 	s.lostWitness = slices.ContainsFunc(lostWitnesses, func(w Vote) bool {
-		return lastFall.Sub(w.fell(endOfTime)) <= sameTrouble+n.check.Interval || lastFall.Equal(endOfTime)
+		return lastFall.Sub(w.fell(endOfTime)) <= witnessBeforeColos+n.check.Interval || lastFall.Equal(endOfTime)
 	})
 	s.otherColos = len(colos)
 	return s
@@ -172,7 +172,7 @@ func hasLossyLine(o *observer) bool {
 			if vote.isClean() {
 				return false
 			}
-			losesWitness = losesWitness || o.in.Now.Sub(vote.fell(o.in.Now)) < togetherWithin
+			losesWitness = losesWitness || o.in.clock.isYounger(o.in.clock.fell(vote), togetherWithin)
 		}
 	}
 	return losesWitness && probesOthers
@@ -230,7 +230,7 @@ func (in *input) isReachedWell(t Target) bool {
 		isOutside := h.Sheet.Colo != in.network.ColoName(t.Uplink)
 		losesNothing := vote.isClean() && h.Losses.lossOf(t.ID).Recent.Failed == 0
 		reaches := ok && (vote.answered() || losesNothing)
-		return h.isRecent() && isOutside && reaches
+		return in.isRecent(&h) && isOutside && reaches
 	})
 }
 

@@ -215,5 +215,5 @@ func (b *Bulletin) gaps() *[Buckets]bool {
 // Facts.Ramp.
 func (v Vote) Plain(ramp time.Duration, now time.Time) bool {
 	return v.State == VoteUp && !v.Turning &&
-		(!v.Rose || !targetRamp([]Counted{{Vote: v}}, ramp, now).Active())
+		(!v.Rose || !targetRamp([]Counted{{Vote: v}}, ramp, clock{now: now}).Active())
 }

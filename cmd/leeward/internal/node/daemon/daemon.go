@@ -57,6 +57,7 @@ import (
 	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
+	"leeward/steering"
 	"leeward/zones"
 )
 
@@ -71,6 +72,8 @@ type Options struct {
 	Sockets *sockets.Set      // sockets that are already open
 	Pace    notification.Pace // timing of incident notifications; zero: the default
 	Now     func() time.Time  // the clock of this node for gossip and probes; nil: the system's clock
+
+	Judge func(*steering.Network, steering.Facts) *steering.Verdicts // for simulations; nil: steering.Judge
 
 	// ResolverFile lists the resolvers for tests of delegations, unless steering.resolvers has some. "": none
 	ResolverFile string

@@ -380,6 +380,7 @@ func (d *Daemon) connectZones(sources *served.Sources) {
 func (d *Daemon) connectHealth() {
 	first, former := d.inForce.Load(), d.takeover.from
 	d.health = health.New(first, d.node, d.log, d.opts.Now)
+	d.health.JudgeBy = d.opts.Judge
 	d.loss = health.NewLossWatch(d.health, func() { d.notifications.Poke() })
 	saved := state.Snapshot{Overrides: d.node.Overrides(), Notes: d.node.AllNotes()}
 

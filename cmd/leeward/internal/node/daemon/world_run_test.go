@@ -422,7 +422,7 @@ func (w *world) start(host string, wiped bool) {
 	skew := w.skewOf(host)
 	s := New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: load}},
 		Version: "0.6.0", Logger: log,
-		Now: func() time.Time { return time.Now().Add(skew) }})
+		Now: func() time.Time { return time.Now().Add(skew) }, Judge: w.judge})
 	n.daemon, n.process = s, &process{w.network, host, make(chan struct{}), s}
 
 	n.running.Store(s)

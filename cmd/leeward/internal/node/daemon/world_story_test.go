@@ -22,6 +22,7 @@ import (
 type story struct {
 	setup
 	events []*event
+	judge  judgeFunc // nil: the usual one
 }
 
 // setup describes the hosts of a world, which are named by letters, and the policy of www.example.com.

@@ -27,6 +27,7 @@ import (
 //	world_drains_test.go    the promises of partial, slow and planned drains, and stories that have them
 //	world_outages_test.go   outages for which the nodes must do more than the promises ask
 //	world_everyday_test.go  deploys, backups and outages with the settings that init writes
+//	world_reuse_test.go     reused verdicts must equal new ones
 //	world_edits_test.go     other stories: two nodes are edited through deaths, cuts and recoveries
 
 var (
@@ -78,6 +79,7 @@ func TestWorldsThatFailed(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			checkReuse(t, s)
 			tell(t, s, seed)
 		})
 	}

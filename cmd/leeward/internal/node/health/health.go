@@ -25,6 +25,9 @@ import (
 // Monitor has the probes and verdicts of a node. Only the node's loop may call its methods, except for Verdicts,
 // ProbeTime, Problems and WatchPorts. It is idle while there are no colos, and no zone steers by address.
 type Monitor struct {
+	// JudgeBy replaces steering.Judge, so that a simulation can check each judgement. It may be nil.
+	JudgeBy func(*steering.Network, steering.Facts) *steering.Verdicts
+
 	self        steering.Member
 	cluster     *cluster.Node
 	log         *slog.Logger

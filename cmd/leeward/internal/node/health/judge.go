@@ -61,7 +61,11 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 		Now:       m.cluster.Time().UTC(),
 		Asked:     m.contact.askedOver,
 	}
-	verdicts := steering.Judge(in.Network, facts)
+	judge := steering.Judge
+	if m.JudgeBy != nil {
+		judge = m.JudgeBy
+	}
+	verdicts := judge(in.Network, facts)
 	m.cluster.SetDigests(in.Digest, verdicts.Digest())
 	m.logChanges(before, verdicts)
 	m.verdicts.Store(verdicts)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -275,7 +276,7 @@ func TestWorkOfAViewDoesNotGrowWithAddresses(t *testing.T) {
 	}
 }
 
-// Judge keeps settled verdicts. That must give the same states as judging each service again.
+// Judge keeps settled verdicts. That must give the same as judging each service again.
 func TestKeptVerdictsAreRight(t *testing.T) {
 	f, services := newFleet(t, 300, "", "", "")
 	f.after(0)
@@ -291,13 +292,15 @@ func TestKeptVerdictsAreRight(t *testing.T) {
 
 		facts := f.facts(f.nodes[0])
 		got := steering.Judge(f.network, *facts)
-		facts.Before = facts.Before.Bare() // which has no basis
+		facts.Map[0]++ // another map forbids reuse
 		for want := range steering.Judge(f.network, *facts).AllServices() {
 			is := got.OfService(want.ID)
-			if is.State != want.State || is.Turning != want.Turning || is.Stale != want.Stale {
-				t.Fatalf("round %d: %s (%s), want %s (%s)", round, is.State, is.Reason, want.State, want.Reason)
+			if !reflect.DeepEqual(is, &want.Verdict) {
+				t.Fatalf("round %d:\n got %+v\nwant %+v", round, is, &want.Verdict)
 			}
-			if is.State == steering.Down && is.Seen.Before(want.Seen) {
+		}
+		for _, s := range got.Services {
+			if s.State == steering.Down && reflect.ValueOf(s).FieldByName("isReused").Bool() {
 				kept++
 			}
 		}
