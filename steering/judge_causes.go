@@ -33,6 +33,23 @@ const (
 // or the observer's own connection.
 func (c Cause) Silent() bool { return c != 0 && c <= CauseSlow }
 
+// This table says in which states each predicate of Vote holds, by the cause of the last probe:
+//
+//	cause          none           lost           overdue        slow           answer
+//	Silent         -              any            any            any            -
+//	unanswered     -              any            any            -              -
+//	answered       -              -              -              -              any
+//	worksAgain     lossy,down     -              -              -              -
+//	isLate         -              -              down           any            -
+//	isLosing       -              lossy          lossy          -              -
+//	isDead         -              down           down           down           -
+//	isLost         down           down,turning   down,turning   down,turning   -
+//	isSteadyUp     steady         steady         steady         steady         steady
+//	isClean        steady         steady         steady         steady         any
+//
+// "lost" is CauseTimeout, CauseNoRoute or CausePacketLoss, and "answer" is any cause after CauseSlow. A "steady" vote
+// is up and not turning, and a "turning" one may have any state. isDead also needs a vote that is tieDelay old.
+
 // Silent reports whether the last probe got no answer from the target in time, see Cause.Silent.
 func (v Vote) Silent() bool { return v.withCause().Cause.Silent() }
 
