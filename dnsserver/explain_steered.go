@@ -71,6 +71,9 @@ func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
 		if nearer {
 			e.Steps = append(e.Steps, ex.passedOver(view, tr, colo)...)
 		}
+		if (colo == chosen || tr.choice.All) && !tr.set.Reach().ByAddress() {
+			e.Steps = append(e.Steps, serverSteps(view, tr, colo)...)
+		}
 		e.Colos = append(e.Colos, ex)
 	}
 
@@ -315,10 +318,39 @@ func kmToAddress(view *View, reach *steering.Reach, run steering.Run, from steer
 // verdict, and the worse one gives the reason.
 func reasonOf(view *View, tr *trace, run steering.Run) string {
 	verdict := view.Verdicts.On(tr.set.Reach(), run)
-	if run.Service() != 0 && verdict == view.Verdicts.OfService(run.Service()) {
+	switch {
+	case isOfServer(view, tr, run):
+		return "server " + addressesIn(tr.set, run)[0] + ": " + tr.reason(verdict)
+	case run.Service() != 0 && verdict == view.Verdicts.OfService(run.Service()):
 		return "check " + tr.set.Reach().Policy().Check + ": " + tr.reason(verdict)
 	}
 	return tr.reason(verdict)
+}
+
+// isOfServer reports whether the verdict on a run is that on a single server, and not that on its uplink.
+func isOfServer(view *View, tr *trace, run steering.Run) bool {
+	reach, v := tr.set.Reach(), view.Verdicts
+	id := run.Server()
+	if run.Service() != 0 && new(reach.ServiceOf(run)).IsServer() {
+		id = run.Service()
+	}
+	return id != 0 && v.On(reach, run) == v.OfService(id)
+}
+
+// serverSteps names the servers of a colo that the answer omits, and those that it has although no probe reaches them.
+func serverSteps(view *View, tr *trace, colo steering.ColoIndex) (steps []string) {
+	reach, v := tr.set.Reach(), view.Verdicts
+	for _, run := range util.Filter(reach.Runs(), func(run steering.Run) bool { return run.Colo == colo }) {
+		addr, given := addressesIn(tr.set, run)[0], tr.choice.Gives(&run, v)
+		switch verdict := v.On(reach, run); {
+		case !given && isOfServer(view, tr, run):
+			steps = append(steps, fmt.Sprintf("%s is left out, because it is %s: %s",
+				addr, verdict.State, tr.reason(verdict)))
+		case given && v.IsUnwatched(run.Service()):
+			steps = append(steps, addr+" is given, but not watched: it has never passed the check of the uplinks")
+		}
+	}
+	return steps
 }
 
 // regionName describes a region by its colos in order, but lists at most eight.

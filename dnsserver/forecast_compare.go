@@ -265,11 +265,11 @@ func (w *comparison) endOf(v *View, reach *steering.Reach, c *steering.Choice) F
 		return end
 	}
 
-	for i, run := range reach.Runs() {
+	for _, run := range reach.Runs() {
 		switch {
 		case !c.Gives(&run, v.Verdicts):
 		case w.byAddress && run.Service() != 0:
-			end.Colos = append(end.Colos, reach.Services()[i].Label())
+			end.Colos = append(end.Colos, new(reach.ServiceOf(run)).Label())
 		default:
 			end.Colos = util.AppendNew(end.Colos, reach.NameOf(v.Network, run.Colo))
 		}

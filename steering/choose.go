@@ -531,19 +531,19 @@ func (p *Policy) unpinnedPosition(client *Client, c ColoIndex) uint64 {
 
 // gradeOf returns the grade of a run for a client.
 func (g *gradeTable) gradeOf(run *Run, client *Client) gradeSet {
-	if run.service == 0 && client.detour == nil {
+	if run.service == 0 && client.detour == nil && !g.serversDiffer {
 		return g.uplinks[run.Uplink]
 	}
 	return g.specialGrade(run, client)
 }
 
-// specialGrade is the slow path of gradeOf: the run is a single address, or the client has a detour.
+// specialGrade is the slow path of gradeOf: the run may be a single address, or the client has a detour.
 func (g *gradeTable) specialGrade(run *Run, client *Client) gradeSet {
 	switch {
 	case client.HasLeft(run.Uplink):
 		return 0
 	case run.service == 0:
-		return g.uplinks[run.Uplink]
+		return g.serviceGrade(run).grade
 	}
 
 	grade := gradeUp
@@ -563,10 +563,7 @@ func (g *gradeTable) specialGrade(run *Run, client *Client) gradeSet {
 
 // slicesOf returns how many slices of clients have returned to run's service. If run has no service, its uplink counts.
 func (g *gradeTable) slicesOf(run *Run, client *Client) uint8 {
-	switch {
-	case run.service == 0:
-		return g.uplinkSlices[run.Uplink]
-	case client.lacks.has(run):
+	if run.service != 0 && client.lacks.has(run) {
 		return Slices
 	}
 	return g.serviceGrade(run).slices
@@ -574,12 +571,22 @@ func (g *gradeTable) slicesOf(run *Run, client *Client) uint8 {
 
 // serviceGrade returns the grade of run's service. A service without its own verdict has the grade of its uplink.
 func (g *gradeTable) serviceGrade(run *Run) serviceGrade {
-	if len(g.services) > 0 {
-		if s := g.services[g.findPosition(run.service)]; s.id != 0 {
+	own := g.find(run.service, run.Uplink)
+	if run.server != 0 && g.serversDiffer {
+		server := g.find(run.server, run.Uplink)
+		own.grade, own.slices = combineGrades(own.grade, server.grade), min(own.slices, server.slices)
+	}
+	return own
+}
+
+// find returns the grade of a service, or else that of an uplink.
+func (g *gradeTable) find(id TargetID, u UplinkIndex) serviceGrade {
+	if id != 0 && len(g.services) > 0 {
+		if s := g.services[g.findPosition(id)]; s.id != 0 {
 			return s
 		}
 	}
-	return g.ofUplink(run.Uplink)
+	return g.ofUplink(u)
 }
 
 // pointOf returns the location of a run's address, if it is outside all colos.

@@ -142,10 +142,7 @@ func (c *Choice) Gives(run *Run, v *Verdicts) bool {
 	if c.verdicts != nil {
 		v = c.verdicts
 	}
-	if run.service != 0 {
-		return (c.All || run.Colo == c.Colo) && v.gradeTables[c.family].serviceGrade(run).grade&c.givenGrades != 0
-	}
-	return (c.All || run.Colo == c.Colo) && v.gradeTables[c.family].uplinks[run.Uplink]&c.givenGrades != 0
+	return (c.All || run.Colo == c.Colo) && v.gradeTables[c.family].serviceGrade(run).grade&c.givenGrades != 0
 }
 
 // GivesRecord reports whether the choice includes the record at a position of a run.
@@ -244,9 +241,8 @@ func (r *Reach) Outcomes(client Client, v *Verdicts, preempt bool) (list []Outco
 // HasService reports whether an address, host or source has verdicts in the RRset. Only then does its drain apply.
 func (r *Reach) HasService(p Place) bool {
 	e, ok := p.endpoint()
-	return ok && slices.ContainsFunc(r.Services(), func(s Service) bool {
-		return s.endpoint() == e || e.source != "" && s.source == e.source
-	})
+	isIt := func(s Service) bool { return s.endpoint() == e || e.source != "" && s.source == e.source }
+	return ok && r != nil && (slices.ContainsFunc(r.services, isIt) || slices.Contains(r.sole, e.addr))
 }
 
 // PublicReason returns the evidence for a verdict, in a form that may be published. It omits node names, and who issued

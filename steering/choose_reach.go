@@ -12,13 +12,14 @@ import (
 // computed when zones are loaded, so that a query only has to choose among the runs. It is immutable.
 type Reach struct {
 	runs     []Run
-	fallback Run        // the policy's fallback addresses, after the runs
-	unused   int        // records at the end that never answer: outside all uplinks, or in unused colos
-	family   family     // of the addresses
-	policy   *Policy    // nil: nearest
-	counting *countData // nil: the policy has no count=
-	spare    *spareData // nil: no client gets a spare
-	services []Service  // addresses with verdicts of their own
+	fallback Run          // the policy's fallback addresses, after the runs
+	unused   int          // records at the end that never answer: outside all uplinks, or in unused colos
+	family   family       // of the addresses
+	policy   *Policy      // nil: nearest
+	counting *countData   // nil: the policy has no count=
+	spare    *spareData   // nil: no client gets a spare
+	services []Service    // addresses with verdicts of their own
+	sole     []netip.Addr // the addresses of the runs that have a server
 
 	// The following fields are set for AAAA, if the name also has steered A records.
 	four      *Reach       // of the A records
@@ -40,13 +41,14 @@ type Reach struct {
 	fallbackID TargetID // key of the fallback name in Facts.Flaws
 }
 
-// Run is a range of records in one uplink. To is the index after the last record. With check=, or if the RRset is
-// steered by address, each address has its own run.
+// Run is a range of records in one uplink. To is the index after the last record. With check=, if the RRset is steered
+// by address, or if its addresses are servers (see UplinkCheck), each address has its own run.
 type Run struct {
 	Uplink   UplinkIndex
 	Colo     ColoIndex
 	From, To uint16
-	service  TargetID // probed by check=; 0: none
+	service  TargetID // probed by check=, or as a server; 0: none
+	server   TargetID // see Server
 	mate     TargetID // service of the server's address in the other family; 0: none
 }
 
@@ -56,8 +58,12 @@ func (r Run) oneRecord(at uint16) Run {
 	return r
 }
 
-// Service returns the ID of the service that check= probes, or 0.
+// Service returns the ID of the run's service, or 0.
 func (r Run) Service() TargetID { return r.service }
+
+// Server returns an ID if the run is a server for which the verdict on its uplink is enough, or else 0. A service with
+// this ID exists only while the address is drained, or if another name has more servers there. Then it counts, too.
+func (r Run) Server() TargetID { return r.server }
 
 // Reach sorts the addresses of an RRset into runs. The policy may be nil. The i-th record to serve is addrs[order[i]].
 // If order[i] is len(addrs) or more, the record is the policy's Fallback[order[i]-len(addrs)] instead.
@@ -71,6 +77,7 @@ func (r Run) Service() TargetID { return r.service }
 //	with fallback= or empty=closed       one                      one                       yes
 //	with count=, and more addresses      one                      one                       yes
 //	with check=, and several addresses   one                      one                       yes
+//	any, and all addresses are servers   one                      one                       yes
 //	any other policy, or no policy       one                      any number                no
 //	any other policy, or no policy       several                  one or more               yes
 //	any other policy                     several                  none                      no: no address is left
@@ -78,9 +85,18 @@ func (n *Network) Reach(addrs []netip.Addr, p *Policy) (order []int, reach *Reac
 	return n.ReachOf("", addrs, p)
 }
 
+// rrset is the A or AAAA RRset of a name.
+type rrset struct {
+	name         string
+	addrs        []netip.Addr
+	areServers   bool // see UplinkCheck
+	otherSteered bool // the RRset of the other family is steered
+}
+
 // reachInColos implements Reach for a policy that does not steer by address. If the name's other family is steered,
 // this RRset is steered even with one uplink, provided that the policy uses all its addresses.
-func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool) (order []int, reach *Reach) {
+func (n *Network) reachInColos(set rrset, p *Policy) (order []int, reach *Reach) {
+	addrs, otherSteered := set.addrs, set.otherSteered
 	noChoice := len(addrs) < 2 && !p.hasFallback() && !otherSteered
 	if n == nil || len(n.colos) == 0 || noChoice || p != nil && p.Kind == PolicyNone {
 		return nil, nil
@@ -112,7 +128,7 @@ func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool)
 		switch last := len(reach.runs) - 1; {
 		case u == NoUplink:
 			reach.unused++
-		case last >= 0 && reach.runs[last].Uplink == u && !checked:
+		case last >= 0 && reach.runs[last].Uplink == u && !checked && !set.areServers:
 			reach.runs[last].To++
 		default:
 			run := Run{Uplink: u, Colo: n.coloOf[u], From: uint16(i), To: uint16(i + 1)}
@@ -120,12 +136,18 @@ func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool)
 				s := n.service(u, addrs[at], p.Check)
 				run.service = s.ID
 				reach.services = append(reach.services, s)
+			} else if set.areServers {
+				if s, ok := reach.serverOf(n, &run, addrs[at], addrs); ok {
+					run.service = s.ID
+					reach.services = append(reach.services, s)
+				}
 			}
 			reach.runs = append(reach.runs, run)
 		}
 	}
 
-	steered = steered || otherSteered && reach.unused == 0
+	hasSeveralServers := set.areServers && len(addrs) > 1
+	steered = steered || (otherSteered || hasSeveralServers) && reach.unused == 0
 	needsNoPin := func(run Run) bool { return p == nil || !reach.isPinnedOnly(&run) }
 	if !steered || !slices.ContainsFunc(reach.runs, needsNoPin) {
 		return nil, nil
@@ -135,14 +157,47 @@ func (n *Network) reachInColos(addrs []netip.Addr, p *Policy, otherSteered bool)
 	return reach.appendFallback(order, addrs[0].Is4()), reach
 }
 
-// ReachOf is like Reach, for the RRset of a host name. The name is the default for the host of a check= URL.
-func (n *Network) ReachOf(name string, addrs []netip.Addr, p *Policy) (order []int, reach *Reach) {
-	if n == nil || !p.ByAddress() {
-		return n.reachInColos(addrs, p, false)
+// serverOf returns the service for a server among the addresses of an RRset. If the server needs none, serverOf only
+// takes note of it.
+func (r *Reach) serverOf(n *Network, run *Run, addr netip.Addr, all []netip.Addr) (_ Service, needed bool) {
+	s := n.server(run.Uplink, addr)
+	if !n.isSoleTarget(addr, all) {
+		return s, true
 	}
 
-	order, reach = n.reachOf(name, util.Map(addrs, endpointOf), p)
-	return reach.appendFallback(order, addrs[0].Is4()), reach
+	run.server = s.ID
+	r.sole = append(r.sole, addr)
+	return Service{}, false
+}
+
+// ReachOf is like Reach, for the RRset of a host name. The name is the default for the host of a check= URL.
+func (n *Network) ReachOf(name string, addrs []netip.Addr, p *Policy) (order []int, reach *Reach) {
+	return n.reachOfSet(rrset{name: name, addrs: addrs, areServers: n.probesAny(addrs)}, p)
+}
+
+func (n *Network) reachOfSet(set rrset, p *Policy) (order []int, reach *Reach) {
+	if n == nil || !p.ByAddress() {
+		return n.reachInColos(set, p)
+	}
+
+	order, reach = n.reachOf(set.name, util.Map(set.addrs, endpointOf), p)
+	if set.areServers && p.Check == "" && !p.HasSources() {
+		reach.checkServers(set.addrs)
+	}
+	return reach.appendFallback(order, set.addrs[0].Is4()), reach
+}
+
+// checkServers gives the check of the uplinks to the addresses in colos, in an RRset that is steered by address.
+func (r *Reach) checkServers(all []netip.Addr) {
+	for i := range r.runs {
+		run, a := &r.runs[i], &r.addresses[i]
+		if run.Uplink == NoUplink || slices.Contains(r.policy.unchecked, a.endpoint) {
+			continue
+		}
+		if s, ok := r.serverOf(r.network, run, a.addr, all); ok {
+			run.service, r.services[i] = s.ID, s
+		}
+	}
 }
 
 // reachOf builds the Reach for a policy that steers by address, with one run for each entry of the list.
@@ -210,15 +265,16 @@ func (n *Network) serviceOf(e endpoint, check string, p *Policy) Service {
 // may be empty. If one family is steered, the other is steered too, unless it has addresses that the policy cannot use.
 // ReachOfBoth also applies spare=.
 func (n *Network) ReachOfBoth(name string, addrs [2][]netip.Addr, p *Policy) (order [2][]int, reach [2]*Reach) {
+	areServers := n.probesAny(addrs[0]) || n.probesAny(addrs[1])
 	for f := range addrs {
 		if len(addrs[f]) > 0 {
-			order[f], reach[f] = n.ReachOf(name, addrs[f], p)
+			order[f], reach[f] = n.reachOfSet(rrset{name: name, addrs: addrs[f], areServers: areServers}, p)
 		}
 	}
 
 	for f := range addrs {
 		if reach[f] == nil && reach[1-f] != nil && len(addrs[f]) > 0 {
-			order[f], reach[f] = n.reachInColos(addrs[f], p, true)
+			order[f], reach[f] = n.reachInColos(rrset{addrs: addrs[f], areServers: areServers, otherSteered: true}, p)
 		}
 	}
 
@@ -318,12 +374,20 @@ func (n *Network) Everywhere() *Reach {
 // Runs returns the runs in the order of colos in the configuration. The caller must not change them.
 func (r *Reach) Runs() []Run { return r.runs }
 
-// Services returns the services that check= of the policy probes. The caller must not change them.
+// Services returns the services of the runs. The caller must not change them.
 func (r *Reach) Services() []Service {
 	if r == nil {
 		return nil
 	}
 	return r.services
+}
+
+// ServiceOf returns the service of a run, which must have one.
+func (r *Reach) ServiceOf(run Run) Service {
+	if len(r.services) == len(r.runs) {
+		return r.services[run.From]
+	}
+	return *firstMatch(r.services, func(s *Service) bool { return s.ID == run.service })
 }
 
 // Fallback returns the records that RowFallback gives.

@@ -88,6 +88,7 @@ func publish(in *input, lines *lines, b *ballot, d damped, blame blame) *Verdict
 
 	v.finishUplinks(in)
 	v.finishServices(in, b)
+	v.drainSoleServers(in)
 	v.flaws = v.weighFlaws(in.Flaws, in.clock)
 	v.noteUndrains(in)
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"leeward/internal/util"
 )
@@ -68,13 +69,18 @@ func (v Vote) isLate() bool {
 	return v.Cause == CauseSlow || (v.Cause == CauseOverdue && v.State == VoteDown)
 }
 
+// isSlowerThan reports whether the complaint of a vote is that answers take longer than this limit, and no other.
+func (v Vote) isSlowerThan(limit time.Duration) bool { return v.Detail == slowOver+limit.String() }
+
 // failure returns only the fields that describe the failure, so that those of different votes can be compared.
 func (v Vote) failure() Vote { return Vote{Cause: v.Cause, Status: v.Status, Detail: v.Detail} }
 
 // The released details that this package writes.
 const (
-	timedOut = "timeout"
-	refused  = "connection refused"
+	timedOut   = "timeout"
+	refused    = "connection refused"
+	slowOver   = "slow: over "
+	probesFail = "slow: many probes fail"
 
 	// These words end a detail that names a port.
 	portSilent  = "unreachable"
@@ -111,7 +117,7 @@ func (v Vote) Typed() Vote {
 		v.Cause = CauseTimeout
 	case text == "slow: no page before the timeout":
 		v.Cause = CauseOverdue
-	case strings.HasPrefix(text, "slow: over "):
+	case strings.HasPrefix(text, slowOver):
 		v.Cause = CauseSlow
 	case strings.HasPrefix(text, "slow: "):
 		v.Cause = CausePacketLoss

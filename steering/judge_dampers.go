@@ -22,6 +22,7 @@ type damped struct {
 type damperMemory struct {
 	measuredSince time.Time   // last change of Measured
 	changes       changeTimes // recent changes of Measured
+	recovered     time.Time   // when Measured last improved from down
 	cuts          cutCount
 	lastConnected pastVerdict // last verdict that this node made while connected
 	lossState     lossState
@@ -42,7 +43,7 @@ func dampChanges(in *input, l *lines, b *ballot, q quorums) damped {
 			d.uplinks[u].setFamilies(c.damp(&both[ipv4]), c.damp(&both[ipv6]))
 		}
 	}
-	judgeLoss(in, l, b, d.uplinks)
+	judgeLoss(in, l, b, q.uplinks, d.uplinks)
 
 	for i := range b.services {
 		if s := &b.services[i]; s.isKept {
@@ -149,6 +150,10 @@ func (d *damping) concluded() Verdict {
 	for _, r := range d.rules.grades {
 		v.failure = r.apply(d, v.failure)
 	}
+	v.Reason += d.describeReplaced()
+	for i := 0; i < len(d.rules.inColos) && d.uplink != NoUplink; i++ {
+		v = d.rules.inColos[i].apply(d, v)
+	}
 	v.unreached = d.isUpOnlyForItself() && d.isUnplugged() && d.found[0].counted[0].Observer == d.Self.Name
 	return v
 }
@@ -183,7 +188,7 @@ func (d *damping) repeat(past pastVerdict) Verdict {
 	if before := d.before; before != nil {
 		v.accusers, v.confirmed = before.accusers, before.confirmed
 		v.answers, v.inherited = before.answers, before.inherited
-		v.failure = before.failure
+		v.failure, v.keepsClients = before.failure, before.keepsClients
 		v.Lossy = before.Lossy && v.Measured == AtRisk && before.failure != 0
 	}
 	return v
@@ -339,6 +344,10 @@ func (v *Verdict) carryOver(before *Verdict, connected bool, now time.Time) {
 	if before.Measured == v.Measured {
 		v.measuredSince = before.measuredSince
 	}
+	v.recovered = before.recovered
+	if before.Measured == Down && v.Measured != Down {
+		v.recovered = now
+	}
 
 	isSilent := v.failure&(gradeSilent|gradeUnseen) != 0
 	if connected && !v.Stale && v.Measured != Unknown {
@@ -409,8 +418,9 @@ func (d *damping) limitChanges(v, before *Verdict) {
 // keep gives a verdict the state of the previous one.
 func (v *Verdict) keep(before *Verdict) {
 	v.Measured, v.Turning = before.Measured, true
+	v.keepsClients = before.keepsClients
 	if v.failure == 0 && before.failure != 0 {
-		v.failure, v.Lossy = gradeRecovering, v.Measured == AtRisk
+		v.failure, v.Lossy = gradeRecovering, v.Measured == AtRisk && !v.keepsClients
 	}
 
 	v.Reason = "kept: changed too often; " + v.Reason

@@ -21,7 +21,7 @@ func (in *input) inheritedVerdicts() map[TargetID]*Verdict {
 		s := &in.Before.Services[i]
 		other := gone[s.endpoint()]
 		isWorst := other == nil || other.Measured < s.Measured
-		if isWorst && roster.find(s.ID) == nil {
+		if isWorst && !s.probed && roster.find(s.ID) == nil {
 			gone[s.endpoint()] = s.inheritance(in.Now)
 		}
 	}
@@ -29,7 +29,8 @@ func (in *input) inheritedVerdicts() map[TargetID]*Verdict {
 	heirs := map[TargetID]*Verdict{}
 	for e, verdict := range gone {
 		for _, s := range roster.with(e) {
-			if s.byAddress && in.Before.OfService(s.ID) == nil {
+			isDeadServer := s.IsServer() && verdict.Measured == Down // it will get no vote until it passes
+			if (s.byAddress || isDeadServer) && in.Before.OfService(s.ID) == nil {
 				heirs[s.ID] = verdict
 			}
 		}

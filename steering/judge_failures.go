@@ -16,7 +16,8 @@ func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Ti
 	v.Measured, v.Reason = combine(targets)
 	v.byOneNode = worstOf(targets).byOneNode
 	v.failure = failureOf(targets)
-	v.Lossy = first.target.ID&serviceBit != 0 && (first.failsInPart() || first.isSlow())
+	v.onlyLate = v.Measured == Down && !slices.ContainsFunc(targets, targetVerdict.failsOtherwise)
+	v.Lossy = first.target.ID&serviceBit != 0 && (first.failsInPart() || first.isSlow)
 	v.confirmed, v.answers = before.confirm(targets, now), before.nextAnswers(targets)
 	v.Seen = now.Truncate(time.Second)
 
@@ -59,6 +60,12 @@ func worstOf(targets []targetVerdict) targetVerdict {
 	return slices.MaxFunc(targets, func(a, b targetVerdict) int { return cmp.Compare(a.state, b.state) })
 }
 
+// failsOtherwise reports whether a target is down for another reason than pages that take too long.
+func (t targetVerdict) failsOtherwise() bool {
+	late := util.Count(t.counted, func(c Counted) bool { return c.Vote.isLate() })
+	return t.state == Down && 2*late <= util.Count(t.counted, Counted.isBad)
+}
+
 // addAccusers adds to a list the observers that have taken the target down, and still find it failing.
 func (t *targetVerdict) addAccusers(list []string) []string {
 	for _, c := range t.counted {
@@ -95,8 +102,8 @@ func (v *Verdict) nextAnswers(targets []targetVerdict) bool {
 func failureOf(targets []targetVerdict) (best gradeSet) {
 	for i := range targets {
 		t := &targets[i]
-		if t.isSlow() {
-			return gradeSlow // a service has one target
+		if t.isSlow && worstOf(targets).state != Down {
+			return gradeSlow
 		}
 
 		isLossyService := t.target.ID&serviceBit != 0 && t.failsInPart()
@@ -196,7 +203,7 @@ func (v *Verdict) Recovering() bool {
 	return v.Measured == Down && !v.Stale && v.failure == gradeRecovering
 }
 
-// Slow reports whether clients prefer other servers only because the pages of this one arrive late.
+// Slow reports whether the only fault of a server or uplink is that its pages arrive late.
 func (v *Verdict) Slow() bool {
 	return v.Measured > Up && (v.failure == gradeSlow || v.failsOnlyBy(CauseSlow))
 }

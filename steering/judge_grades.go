@@ -55,7 +55,7 @@ func (v *Verdict) grade() gradeSet {
 		g = gradeLosing
 	case v.unreached:
 		g = gradeUnreached
-	case v.State == AtRisk:
+	case v.State == AtRisk && !v.keepsClients:
 		g = gradeAtRisk
 	}
 
@@ -84,13 +84,14 @@ func combineGrades(uplink, service gradeSet) gradeSet {
 // gradeTable has the grades of all uplinks and services in one address family, for the choice of a colo. The services
 // are in a hash table with open addressing.
 type gradeTable struct {
-	uplinks      []gradeSet     // by UplinkIndex
-	uplinkSlices []uint8        // by UplinkIndex: number of slices that are back
-	services     []serviceGrade // size is a power of two, less than half full; empty without services
-	points       pointTable     // of addresses outside all colos
-	troubled     bool           // some uplink or service is not up, or may change soon
-	ramping      bool           // some uplink or service has slices that are not back yet
-	undrained    bool           // some uplink or service has Verdict.undrained
+	uplinks       []gradeSet     // by UplinkIndex
+	uplinkSlices  []uint8        // by UplinkIndex: number of slices that are back
+	services      []serviceGrade // size is a power of two, less than half full; empty without services
+	points        pointTable     // of addresses outside all colos
+	troubled      bool           // some uplink or service is not up, or may change soon
+	ramping       bool           // some uplink or service has slices that are not back yet
+	serversDiffer bool           // some server in a probe list does worse than its uplink, see Run.Server
+	undrained     bool           // some uplink or service has Verdict.undrained
 }
 
 // serviceGrade is the grade of a service, combined with the grade of its uplink.
@@ -129,6 +130,9 @@ func newGradeTable(v *Verdicts, f family) (g gradeTable) {
 		g.ramping = g.ramping || g.services[at].slices < Slices
 		g.troubled = g.troubled || g.services[at].grade != gradeUp
 		g.undrained = g.undrained || !s.undrained.IsZero()
+
+		isWorse := g.services[at].grade != uplink.grade || g.services[at].slices < uplink.slices
+		g.serversDiffer = g.serversDiffer || (s.probed && isWorse)
 	}
 	return g
 }

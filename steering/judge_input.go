@@ -14,14 +14,18 @@ type input struct {
 	network *Network
 	index   serviceIndex
 	rules   *rules
-	clock   clock
+
+	coloHealth map[checkedFamily][]coloHealth // see healthOfColos
+	clock      clock
 }
 
 // receive prepares the facts. It is the only place that knows what earlier releases send.
 func receive(r *rules, n *Network, f Facts) *input {
 	in := input{Facts: f, network: n, index: f.indexServices(), rules: r, clock: clock{now: f.Now}}
 	in.Sheets = util.Map(f.Sheets, func(h Heard) Heard { return h.sorted().typed().withLosses() })
+	in.Sheets = in.withServerVotes()
 	in.Sheets = in.translateSheets()
+	in.coloHealth = map[checkedFamily][]coloHealth{}
 
 	for _, prepare := range r.preparations {
 		in = prepare.apply(in)

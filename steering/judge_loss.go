@@ -125,6 +125,7 @@ type lossJudge struct {
 	*input
 	lines    *lines
 	ballot   *ballot
+	quorums  []quorum  // by UplinkIndex
 	verdicts []Verdict // by UplinkIndex
 	uplinks  []uplinkFamily
 	failing  []uplinkFamily    // those that were lossy, or had just gone down
@@ -133,8 +134,8 @@ type lossJudge struct {
 
 // judgeLoss marks the verdicts on lossy uplinks. Each node reports the uplinks that it considers lossy, and all nodes
 // obey the majority. So no single node can move clients.
-func judgeLoss(in *input, l *lines, b *ballot, verdicts []Verdict) {
-	j := lossJudge{input: in, lines: l, ballot: b, verdicts: verdicts, reports: map[string]*Heard{}}
+func judgeLoss(in *input, l *lines, b *ballot, quorums []quorum, verdicts []Verdict) {
+	j := lossJudge{input: in, lines: l, ballot: b, quorums: quorums, verdicts: verdicts, reports: map[string]*Heard{}}
 	j.uplinks = uplinkFamilies(in.network, verdicts, in.Before)
 	if len(j.uplinks) == 0 {
 		return

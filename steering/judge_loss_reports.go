@@ -60,6 +60,7 @@ func (j *lossJudge) summarize(u uplinkFamily) (sum lossSummary) {
 		t := &u.targets[i]
 		r := lossReport{lossJudge: j, on: u, failsInside: j.failsInside(t)}
 		isConfirmed = isConfirmed || r.failsInside
+		isServers := j.quorums[u.uplink].isServersLoss(t.ID, !u.before.lossState.since.IsZero())
 
 		for _, c := range j.votesOn(t) {
 			if !j.reportsOn(t, &c) {
@@ -67,6 +68,9 @@ func (j *lossJudge) summarize(u uplinkFamily) (sum lossSummary) {
 			}
 			r.observer = j.reports[c.Observer]
 			r.loss = r.observer.Losses.lossOf(t.ID)
+			if isServers {
+				r.loss = Loss{}
+			}
 			net, ok := r.netLoss()
 			if !ok {
 				continue

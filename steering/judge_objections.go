@@ -159,7 +159,7 @@ func tieAwaitsNode(c *count) string {
 // Needed by: TestLatePageOfOneNodeMovesNobody
 func latePagesLoseTie(c *count) string {
 	getsPages := func(v Counted) bool { return c.saysUp(v) && (!v.Vote.Turning || v.Vote.Cause == CauseSlow) }
-	return noMajorityIf(c.isTie() && IsURL(c.target.Check) && allLate(c.bad) && slices.ContainsFunc(c.used, getsPages))
+	return noMajorityIf(c.isTie() && allLate(c.bad) && slices.ContainsFunc(c.used, getsPages))
 }
 
 // mayAwaitVotes reports whether the address was up, has only fallen silent, and this node hears others that could vote.

@@ -27,6 +27,10 @@ type quorum struct {
 
 	found     []targetVerdict // for the targets with usable votes
 	newVoters time.Time       // see lastNewVoters
+
+	// For an uplink, see besideServers:
+	replaced []Target   // the targets that fail while other servers do better
+	ownLoss  []TargetID // the targets beside which a server loses nothing
 }
 
 // allVotes returns the votes on all targets. Most uplinks and all services have one target, whose list needs no copy.
@@ -50,6 +54,7 @@ type targetVerdict struct {
 	groups    []group   // provider groups that were counted; none for votes from inside
 	byHistory bool      // down only because it was confirmed down before
 	byOneNode bool      // see OneNode
+	isSlow    bool      // its pages arrive after the timeout; exceeding Check.Slow is not enough
 }
 
 // failsInPart reports whether the target is at risk because some probes fail, and not because they are slow.
@@ -62,10 +67,18 @@ func allLate(votes []Counted) bool {
 	return !slices.ContainsFunc(votes, func(c Counted) bool { return c.isBad() && !c.Vote.isLate() })
 }
 
-// isSlow reports whether the pages of a URL check arrive after its timeout. Clients then prefer another server. They
-// stay with one that only exceeds Check.Slow.
-func (t *targetVerdict) isSlow() bool {
-	return t.state == AtRisk && !t.failsInPart() && IsURL(t.target.Check)
+// findsSlowPages reports whether a target is at risk because its pages arrive after the timeout.
+func (n *Network) findsSlowPages(t *targetVerdict) bool {
+	if t.state != AtRisk || t.failsInPart() {
+		return false
+	}
+	if IsURL(t.target.Check) {
+		return true
+	}
+
+	check, _ := n.CheckOf(t.target.Check)
+	isWeb := check.Type == CheckHTTP || check.Type == CheckHTTPS
+	return isWeb && !commonFailure(t.counted, VoteLossy).isSlowerThan(check.Slow)
 }
 
 // counter counts votes.
@@ -82,24 +95,28 @@ func countVotes(in *input, l *lines, b *ballot) quorums {
 		services: make([]quorum, len(b.services)),
 	}
 
+	for i, s := range b.toJudge(in) {
+		q.services[i] = c.quorumOf(s.service.Uplink, s.votes[:], s.before)
+		if s.service.IsServer() {
+			in.clock.mayChangeAnyTime() // the verdict on its uplink needs this count
+		}
+	}
+
+	servers := q.serversFound()
 	for i := range n.uplinks {
 		u := UplinkIndex(i)
 		targets, before := b.on(n, u), in.Before.verdictOn(n, u)
-		q.uplinks[u] = c.quorumOf(u, targets, before)
+		q.uplinks[u] = c.quorumOf(u, targets, before).besideServers(servers[u])
 
 		// A client of one family cannot use the addresses of the other.
 		v4 := util.Filter(targets, func(t targetVotes) bool { return t.target.family() == ipv4 })
 		v6 := util.Filter(targets, func(t targetVotes) bool { return t.target.family() == ipv6 })
 		if len(v4) > 0 && len(v6) > 0 {
 			q.families[u] = []quorum{
-				c.quorumOf(u, v4, before.forFamily(ipv4)),
-				c.quorumOf(u, v6, before.forFamily(ipv6)),
+				c.quorumOf(u, v4, before.forFamily(ipv4)).besideServers(servers[u]),
+				c.quorumOf(u, v6, before.forFamily(ipv6)).besideServers(servers[u]),
 			}
 		}
-	}
-
-	for i, s := range b.toJudge(in) {
-		q.services[i] = c.quorumOf(s.service.Uplink, s.votes[:], s.before)
 	}
 	return q
 }
@@ -160,6 +177,7 @@ func (c counter) judgeTarget(t *targetVotes, was targetHistory) targetVerdict {
 	default:
 		found.reason = lossy.summary
 	}
+	found.isSlow = c.network.findsSlowPages(&found)
 	if found.failsInPart() && t.target.ID&serviceBit != 0 {
 		found.reason = "works only in part: " + strings.TrimPrefix(found.reason, "slow: ")
 	}

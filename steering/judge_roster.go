@@ -21,6 +21,8 @@ type Roster struct {
 	single    [families][Buckets]int // how many of these are steered by address, in a colo or not
 	byAddress []*Service
 	bySource  map[string][]*Service
+	inColos   map[string][]*Service // by check
+	servers   []*Service            // see UplinkCheck
 }
 
 // RosterOf returns the index of a list that Services has returned. If earlier indexes the same slice, RosterOf returns
@@ -31,7 +33,7 @@ func RosterOf(services []Service, earlier *Roster) *Roster {
 		return earlier
 	}
 
-	r := &Roster{services: services, bySource: map[string][]*Service{}}
+	r := &Roster{services: services, bySource: map[string][]*Service{}, inColos: map[string][]*Service{}}
 	r.byAddress = make([]*Service, len(services))
 
 	for i := range services {
@@ -41,8 +43,12 @@ func RosterOf(services []Service, earlier *Roster) *Roster {
 			r.bySource[s.source] = append(r.bySource[s.source], s)
 		}
 
+		if s.Uplink != NoUplink && s.Check != "" {
+			r.inColos[s.Check] = append(r.inColos[s.Check], s)
+		}
+
 		switch {
-		case s.Check == "":
+		case s.Check == "", s.probed:
 		case !s.byAddress && len(r.inSheets) < MaxServices:
 			r.inSheets = append(r.inSheets, *s)
 		default:
@@ -57,6 +63,7 @@ func RosterOf(services []Service, earlier *Roster) *Roster {
 		}
 	}
 
+	r.servers = r.inColos[UplinkCheck]
 	slices.SortFunc(r.byAddress, func(a, b *Service) int { return a.endpoint().compare(b.endpoint()) })
 	return r
 }
@@ -98,7 +105,7 @@ func (r *Roster) InBulletins(id TargetID) bool {
 
 // inBulletins reports whether the votes on a service of the roster are in bulletins.
 func (r *Roster) inBulletins(s *Service) bool {
-	return s.Check != "" && (s.byAddress || s.ID > r.inSheets[len(r.inSheets)-1].ID)
+	return s.Check != "" && !s.probed && (s.byAddress || s.ID > r.inSheets[len(r.inSheets)-1].ID)
 }
 
 // Targets returns the services that are in the given buckets, and whose votes are in bulletins.
@@ -149,7 +156,7 @@ func (n *Network) Assign(self Member, alive []Member, services []Service) []Targ
 	observers := slices.Collect(maps.Keys(nodes))
 
 	own := n.coloOfMember(self)
-	services = util.Filter(services, func(s Service) bool { return s.Check != "" && !s.byAddress })
+	services = util.Filter(services, func(s Service) bool { return s.Check != "" && !s.byAddress && !s.probed })
 	targets := slices.Concat(n.targets, util.Map(services, func(s Service) Target { return s.Target }))
 	return util.Filter(targets, func(t Target) bool {
 		if own == n.ColoName(t.Uplink) {

@@ -51,12 +51,13 @@ type rules struct {
 	grades []rule[func(*damping, gradeSet) gradeSet] // all apply
 
 	// What do the dampers allow? damping.measure and damping.limitChanges have the details.
-	holds        []rule[func(*damping) (Verdict, bool)] // the first that fits replaces the result of the votes
-	withoutVotes []rule[func(*damping) (Verdict, bool)] // the first that fits replaces missing votes
-	excuses      tests[*improvement]                    // a return to up is not delayed, and is no change
-	delays       tests[*improvement]                    // the verdict stays worse
-	falseLoss    tests[*damping]                        // a loss that ends starts no ramp
-	rampVotes    []rule[func(*damping, Counted) bool]   // all must accept a vote for the ramp
+	holds        []rule[func(*damping) (Verdict, bool)]  // the first that fits replaces the result of the votes
+	inColos      []rule[func(*damping, Verdict) Verdict] // all apply, to the result of the votes in a colo
+	withoutVotes []rule[func(*damping) (Verdict, bool)]  // the first that fits replaces missing votes
+	excuses      tests[*improvement]                     // a return to up is not delayed, and is no change
+	delays       tests[*improvement]                     // the verdict stays worse
+	falseLoss    tests[*damping]                         // a loss that ends starts no ramp
+	rampVotes    []rule[func(*damping, Counted) bool]    // all must accept a vote for the ramp
 
 	// The same for loss on uplinks.
 	trueLoss    tests[*lossReport]                           // the observer's loss elsewhere is not subtracted
@@ -172,6 +173,11 @@ var allRules = rules{
 		{"own-node-gives-no-first-verdict", holdFirstVerdict},
 		{"missing-vote", holdForMissingVote},
 	},
+	inColos: []rule[func(*damping, Verdict) Verdict]{
+		{"slow-colo-keeps-clients", keepSlowColo},
+		{"overload-stays", keepOverwhelmedColo},
+		{"loss-of-the-line", leaveLossToUplink},
+	},
 	withoutVotes: []rule[func(*damping) (Verdict, bool)]{
 		{"blind-and-alone", useLastConnected},
 		{"withdrawn-failure", withdrawFailure},
@@ -191,6 +197,7 @@ var allRules = rules{
 	},
 	rampVotes: []rule[func(*damping, Counted) bool]{
 		{"ramp-only-after-move", showsReturn},
+		{"all-colos-failed", hasSteadyColo},
 	},
 
 	trueLoss: tests[*lossReport]{

@@ -43,6 +43,9 @@ func (v *Verdicts) finishServices(in *input, b *ballot) {
 			s.awaitFirstAnswer(in, own.before, b.basis.hasLossyHost)
 		}
 
+		hasPassedBefore := own.before != nil && own.before.passedHere
+		s.passedHere = s.IsServer() && (hasPassedBefore || voteOf(s.Votes, in.Self.Name).Observer != "")
+
 		hasOnlyOwnVote := len(s.Votes) == 1 && s.Votes[0].fromItself
 		s.onlyItself = hasOnlyOwnVote && (len(v.lines.unread) > 0 || !in.checksDiffer(in.index.roster, s.ID))
 		s.reuse = s.allowedReuse(in, &v.lines, own)

@@ -72,6 +72,11 @@ type Verdict struct {
 	inherited bool      // Measured comes from a replaced check or a lone earlier run: one success ends it
 	undrained time.Time // recent end of a drain: no earlier ramp of another verdict sends clients here
 
+	onlyLate     bool // it is down because its pages are overdue, or come too late
+	keepsClients bool // it is at risk, but counts as up for the answers, see judge_overload.go
+	overwhelmed  bool // it would be down, see keepOverwhelmedColo
+	passedHere   bool // it is a server that has passed the check of this node at some time
+
 	groupSaysDown map[string]bool // for each provider group that voted, whether it says down
 }
 
@@ -307,6 +312,9 @@ func (v *Verdicts) IsDown(n *Network, id TargetID) bool {
 	verdict := v.OfService(id)
 	if t, ok := n.Target(id); ok {
 		verdict = v.verdictOn(n, t.Uplink)
+		if server := v.OfService(id | serviceBit); server != nil && server.Measured != Unknown {
+			verdict, id = server, id|serviceBit
+		}
 	}
 	if verdict == nil || verdict.inherited {
 		return false
@@ -392,13 +400,16 @@ func (v *Verdicts) ofUplink(u UplinkIndex) *Verdict {
 }
 
 func (v *Verdicts) worstFor(uplink *Verdict, run Run) *Verdict {
-	if run.service == 0 {
-		return uplink
+	worst := uplink
+	for _, id := range [...]TargetID{run.service, run.server} {
+		if id == 0 {
+			continue
+		}
+		if s := v.OfService(id); s != nil && (s.State > worst.State || run.Uplink == NoUplink) {
+			worst = s
+		}
 	}
-	if s := v.OfService(run.service); s != nil && (s.State > uplink.State || run.Uplink == NoUplink) {
-		return s
-	}
-	return uplink
+	return worst
 }
 
 func (v *Verdicts) listedServices() []ServiceVerdict {
@@ -440,6 +451,10 @@ func (v *Verdicts) AllServices() iter.Seq[*ServiceVerdict] {
 	return func(yield func(*ServiceVerdict) bool) {
 		listed := v.Services
 		for i := range v.ServiceCount() {
+			for v.index.buckets != nil && len(listed) > 0 && listed[0].ID < v.index.roster.services[i].ID {
+				listed = listed[1:] // see soleServer
+			}
+
 			var next *ServiceVerdict
 			if v.index.buckets == nil || beginsWith(listed, v.index.roster.services[i].ID) {
 				next, listed = &listed[0], listed[1:]
@@ -480,9 +495,9 @@ func (v *Verdict) isTroubled() bool { return v.State > Up || v.Ramp.Active() || 
 func beginsWith(list []ServiceVerdict, id TargetID) bool { return len(list) > 0 && list[0].ID == id }
 
 // Unprobed counts the checked services on which no node has voted since a time, and returns one as an example. It omits
-// hosts without an address, which have nothing to probe.
+// hosts without an address, which have nothing to probe, and servers that are not watched.
 func (v *Verdicts) Unprobed(since time.Time) (count int, example Service) {
-	probed := func(s *Service) bool { return s.Check != "" && v.flaws[s.ID]&NoAddress == 0 }
+	probed := func(s *Service) bool { return s.Check != "" && v.flaws[s.ID]&NoAddress == 0 && !v.IsUnwatched(s.ID) }
 	lacksVote := func(v *Verdict) bool {
 		hasNeverHadOne := v.Measured == Unknown && v.Since.Before(since)
 		hasLostAll := v.Stale && v.Seen.Before(since)
@@ -533,7 +548,7 @@ func (v *Verdicts) SupposePlaces(down, drained []Place) *Verdicts {
 	w.Services = slices.Clone(v.Services)
 	w.changeServices(down, func(s *ServiceVerdict) { s.Verdict = s.assumedDown() })
 	w.changeServices(drained, func(s *ServiceVerdict) { s.drain() })
-	return w.Suppose(nil, nil)
+	return w.Suppose(v.uplinksWithout(down), nil)
 }
 
 // SupposeUnresolved is like Suppose, for hosts that have never had an address, and so no vote either.
@@ -566,8 +581,19 @@ func (v *Verdicts) changeServices(places []Place, change func(*ServiceVerdict)) 
 				change(&added[len(added)-1])
 			}
 		}
-	}
 
+		if s, ok := v.soleServer(p); ok && v.listed(s.ID) != nil {
+			change(v.listed(s.ID))
+		} else if ok {
+			added = append(added, ServiceVerdict{Service: *s, Verdict: Verdict{Reason: notChecked}})
+			change(&added[len(added)-1])
+		}
+	}
+	v.addServices(added)
+}
+
+// addServices lists further verdicts. v must not share its Services.
+func (v *Verdicts) addServices(added []ServiceVerdict) {
 	if added != nil {
 		v.Services = append(v.Services, added...)
 		slices.SortFunc(v.Services, func(a, b ServiceVerdict) int { return cmp.Compare(a.ID, b.ID) })
@@ -663,23 +689,25 @@ type Remembered struct {
 	Uplink      Place     `json:"uplink"`
 	Service     TargetID  `json:"service,omitempty"` // ID of a service in the uplink; 0: the uplink itself
 	Measured    State     `json:"measured"`
-	Lossy       bool      `json:"lossy,omitempty"` // of a service
-	Local       bool      `json:"local,omitempty"` // the node on the server has found the failure, too
+	Lossy       bool      `json:"lossy,omitempty"`  // of a service
+	Local       bool      `json:"local,omitempty"`  // the node on the server has found the failure, too
+	Passed      bool      `json:"passed,omitempty"` // it is a server that has passed the check of this node
 	Since       time.Time `json:"since"`
 	Seen        time.Time `json:"seen"`
 	Company     State     `json:"company"` // last state reached while connected; unknown: none
 	CompanySeen time.Time `json:"company_seen"`
 }
 
-// Remember returns the verdicts to save. They cover all uplinks that have ever been measured, and the services that are
-// not up. The list is never nil, because an empty list must replace the failures that were saved before.
+// Remember returns the verdicts to save. They cover all uplinks that have ever been measured, the services that are not
+// up, and the servers that have passed. The list is never nil, because an empty list must replace the failures that
+// were saved before.
 func (v *Verdicts) Remember() []Remembered {
 	list := []Remembered{}
 	for u := range v.Uplinks {
 		list = v.Uplinks[u].remember(list, v.network.placeOf(UplinkIndex(u)), 0)
 	}
 	for i := range v.Services {
-		if s := &v.Services[i]; max(s.Measured, s.lastConnected.measured) > Up {
+		if s := &v.Services[i]; max(s.Measured, s.lastConnected.measured) > Up || s.passedHere {
 			list = s.remember(list, v.network.placeOf(s.Uplink), s.ID)
 		}
 	}
@@ -699,6 +727,7 @@ func (v *Verdict) remember(list []Remembered, uplink Place, service TargetID) []
 		Measured:    v.Measured,
 		Lossy:       v.losesRequests() && service != 0,
 		Local:       slices.ContainsFunc(v.Votes, isLocal) || uplinkAnswers,
+		Passed:      v.passedHere,
 		Since:       v.Since,
 		Seen:        v.Seen.Truncate(time.Minute),
 		Company:     v.lastConnected.measured,
@@ -716,6 +745,7 @@ func (r *Remembered) verdict() Verdict {
 		Stale:        r.Measured != Unknown,
 		Lossy:        r.Lossy,
 		answers:      r.Local,
+		passedHere:   r.Passed,
 		inherited:    r.Service != 0 && r.Company == Up,
 		damperMemory: damperMemory{measuredSince: r.Since, lastConnected: pastVerdict{r.Company, r.CompanySeen}},
 	}

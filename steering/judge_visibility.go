@@ -119,10 +119,13 @@ func findUnreliable(observers []observer, blind map[string]bool, connected bool)
 			continue
 		}
 
-		for _, votes := range troubledFamilies(o.in.network, o.Sheet.Votes) {
+		for f, votes := range troubledFamilies(o.in.network, o.Sheet.Votes) {
 			if rule := rules.familyImpairments.first(&observerFamily{&o, votes}); rule != "" {
 				for _, vote := range votes {
 					lostFamily[observed{name, vote.Target}] = rule
+				}
+				for _, s := range util.Filter(o.in.index.roster.servers, func(s *Service) bool { return s.family() == family(f) }) {
+					lostFamily[observed{name, s.ID}] = rule
 				}
 			}
 		}

@@ -69,7 +69,7 @@ type Check struct {
 	Port uint16
 
 	Interval time.Duration // between regular probes
-	Timeout  time.Duration // of one probe
+	Timeout  time.Duration // of one probe; for http and https, of the connection and of the page each
 	Fall     int           // consecutive failures before the vote becomes down
 	Rise     int           // consecutive successes before it becomes up
 	Slow     time.Duration // slower answers count towards the state lossy, but never towards down; 0: off
@@ -79,6 +79,10 @@ type Check struct {
 	Status []int  // http, https: status codes that count as success
 	Expect string // http, https: text that the body must contain; "": any body
 	Verify bool   // https: verify the certificate
+
+	// PageTimeout replaces Timeout for the page of an http or https check, unless it is 0. It is in no digest, because
+	// older nodes with the same configuration do not have it.
+	PageTimeout time.Duration `json:"-" mapstructure:"-"`
 
 	// Follow lets an http or https check follow redirects within the site. Only URL checks can set it.
 	Follow bool `json:"-" mapstructure:"-"`
@@ -308,8 +312,7 @@ func (n *Network) CheckOf(name string) (c Check, ok bool) {
 		return n.check, true
 	}
 	if !IsURL(name) {
-		c, ok = n.checks[name]
-		return c, ok
+		return n.namedCheck(name)
 	}
 
 	request, interval := cutInterval(name)
@@ -348,10 +351,12 @@ func goodStatus() (codes []int) {
 }
 
 // Service is an address or host with its own verdict, so it can be down while its uplink is up. An address is a service
-// if the check= of a policy probes it, or if its RRset is steered by address. A service without a check is not probed.
+// if the check= of a policy probes it, if its RRset is steered by address, or if it is a server (see UplinkCheck). A
+// service without a check is not probed.
 type Service struct {
 	Target
 	byAddress bool  // its policy steers by address, so releases 0.1 and 0.2 do not know the service
+	probed    bool  // it is a server in the probe list of its uplink, so it needs no probes of its own
 	least     uint8 // healthy addresses that a host needs; 0: one
 }
 
@@ -536,7 +541,7 @@ func (r Refusal) Advice(addr netip.Addr) string {
 // The rows for a Stranger also apply to a Customer.
 func (n *Network) Refuses(addr netip.Addr, check string, by Author) Refusal {
 	addr = addr.Unmap()
-	named, isNamed := n.checks[check]
+	named, isNamed := n.namedCheck(check)
 
 	switch to := destination(addr); {
 	case check == "" || containsAddr(n.guard.Allow, addr):

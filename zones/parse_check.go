@@ -244,7 +244,7 @@ func (c *collector) checkPolicies(data *content, n *steering.Network) {
 		if n == nil || !p.ByAddress() || all.concerns(n, p, s.Owner.Lower(), both) {
 			_, with = n.ReachOf(s.Owner.Bare(), addrs, p)
 		}
-		if _, without := n.Reach(addrs, nil); with == nil && without != nil {
+		if _, without := n.Reach(addrs, nil); with == nil && hasSeveralUplinks(without) {
 			c.addSetFault(s, "none of its %s addresses is in a colo that its policy uses: %s", TypeName(s.Type), p.Text)
 		}
 
@@ -444,11 +444,20 @@ func (c *collector) checkPings(data *content, all policies, n *steering.Network)
 	}
 }
 
+// hasSeveralUplinks reports whether an RRset is steered among uplinks. reach may be nil.
+func hasSeveralUplinks(reach *steering.Reach) bool {
+	if reach == nil {
+		return false
+	}
+	runs := reach.Runs()
+	return runs[0].Uplink != runs[len(runs)-1].Uplink
+}
+
 // checkTargets rejects an RRset whose policy asks for a forbidden probe. An RRset that is steered only by colo is
 // accepted, because earlier releases accepted such zones. Its forbidden probes are not sent.
 func (c *collector) checkTargets(s *RRset, reach *steering.Reach, n *steering.Network) {
 	for _, service := range reach.Services() {
-		if why := n.RefusesService(service, steering.Operator); why != "" && reach.ByAddress() {
+		if why := n.RefusesService(service, steering.Operator); why != "" && service.ByAddress() {
 			c.addSetFault(s, "%s", why.AdviceOn(service))
 			c.refusedProbes = true
 		}

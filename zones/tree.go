@@ -573,6 +573,7 @@ func appendRuns(key []byte, reach *steering.Reach) []byte {
 	for _, run := range reach.Runs() {
 		key = binary.BigEndian.AppendUint16(key, uint16(run.Uplink))
 		key = binary.BigEndian.AppendUint64(key, uint64(run.Service()))
+		key = binary.BigEndian.AppendUint64(key, uint64(run.Server()))
 		key = binary.BigEndian.AppendUint16(key, run.To)
 	}
 	return key

@@ -91,6 +91,7 @@ func (z *Zone) successor(data *content, serial uint32) *Zone {
 		newPolicies:    z.newPolicies,
 		needRelease4:   z.needRelease4,
 		needRelease6:   z.needRelease6,
+		servers:        z.servers,
 		hasSources:     z.hasSources,
 		traits:         z.traits,
 		services:       z.services,

@@ -203,8 +203,12 @@ func (z *Zone) countSteered(s *RRset, by int) {
 		if z.services == nil {
 			z.services = map[steering.Service]int{}
 		}
+		before := len(z.services)
 		if z.services[service] += by; z.services[service] == 0 {
 			delete(z.services, service)
+		}
+		if service.IsServer() {
+			z.servers += uint32(len(z.services) - before)
 		}
 	}
 }
@@ -309,7 +313,7 @@ func (z *Zone) Services() (list []steering.Service) { return slices.Collect(maps
 // probes for a lower-case name are allowed. It skips probes that the name already has in one of the other versions.
 //
 // A source sends all its names at once, so one private address must not keep the others out. Such an address is
-// accepted, but nodes do not probe it, and their status says so.
+// accepted, but nodes do not probe it, and their status says so. Nor is a server refused: no record asks for its check.
 func (z *Zone) RefusedTarget(name Name, others ...*Zone) string {
 	if strings.HasPrefix(string(name), sourceLabel) && name != z.origin {
 		name = name.parent()
@@ -322,7 +326,7 @@ func (z *Zone) RefusedTarget(name Name, others ...*Zone) string {
 	for _, rrtype := range []uint16{dns.TypeA, dns.TypeAAAA, dns.TypeCNAME, TypeALIAS} {
 		for _, s := range z.servicesAt(name, rrtype) {
 			has := func(other *Zone) bool { return slices.Contains(other.servicesAt(name, rrtype), s) }
-			if why := z.network.RefusesService(s, by); why != "" && !slices.ContainsFunc(others, has) {
+			if why := z.network.RefusesService(s, by); why != "" && !s.IsServer() && !slices.ContainsFunc(others, has) {
 				return fmt.Sprintf("%s: %s", name.Bare(), why.AdviceOn(s))
 			}
 		}
@@ -373,3 +377,6 @@ func (z *Zone) HasAliases() bool { return len(z.aliases) > 0 && !z.content.signe
 
 // AliasCount returns the number of ALIAS records and steered CNAMEs.
 func (z *Zone) AliasCount() int { return len(z.aliases) }
+
+// ServerCount returns how many of the services are servers, see steering.UplinkCheck.
+func (z *Zone) ServerCount() int { return int(z.servers) }

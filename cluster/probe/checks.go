@@ -53,13 +53,17 @@ func UsualPort(t steering.CheckType) uint16 { return typeNamed(t).port }
 
 // Try probes an address once. It returns nil if the check passes, or else the reason as a vote would give it.
 func Try(ctx context.Context, c steering.Check, addr netip.Addr) error {
-	c = withDefaults(c)
-	run, err := newCheckFunc(c, &dialer{})
+	made := newCheck(c)
+	run, err := newCheckFunc(made.Check, &dialer{})
 	if err != nil {
 		return err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	limit := made.limit
+	if made.waits {
+		limit += made.Timeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if err := run(ctx, addr); err != nil {
 		return failureOf(err, addr)
@@ -79,8 +83,9 @@ func newCheckFunc(c steering.Check, d *dialer) (checkFunc, error) {
 type check struct {
 	steering.Check
 	overTCP bool
-	waits   bool          // it is a URL check of a web server, see pageWatch
+	waits   bool          // it asks a web server for a page, see pageWatch; Timeout is then the time for the page
 	sparse  bool          // see Turn
+	limit   time.Duration // the time for a probe; if it waits for a page, only the time to connect
 	price   time.Duration // estimated processor time of a probe
 	run     checkFunc     // nil: not prepared yet, or invalid
 	invalid error
@@ -89,45 +94,55 @@ type check struct {
 func newCheck(c steering.Check) *check {
 	c = withDefaults(c)
 	t := typeNamed(c.Type)
-	made := &check{Check: c, overTCP: t.overTCP, price: 150 * time.Microsecond}
+	made := &check{Check: c, overTCP: t.overTCP, limit: c.Timeout, price: 150 * time.Microsecond}
 	switch {
 	case made.connects():
 		made.price = 20 * time.Microsecond
 	case t.costly:
 		made.price = time.Millisecond
 	}
+
+	if c.Type == steering.CheckHTTP || c.Type == steering.CheckHTTPS {
+		made.waits = true
+		made.sparse = c.Interval >= sparseInterval
+		made.limit = min(c.Timeout, connectLimit)
+		made.Timeout = cmp.Or(c.PageTimeout, c.Timeout)
+	}
 	return made
 }
 
-// newURLCheck is like newCheck, for a check that a policy writes as a URL.
+// newURLCheck is like newCheck, for a check that a policy writes as a URL. Its timeout= is only for the page.
 func newURLCheck(c steering.Check) *check {
 	made := newCheck(c)
-	if made.isWeb() {
-		made.waits = true
-		made.sparse = made.Interval >= sparseInterval
+	if made.waits {
+		made.limit = connectLimit
 		made.Headers = append([]string{"Accept-Encoding: gzip"}, c.Headers...)
 	}
 	return made
 }
 
-// limit returns the time for a probe. If the check waits for pages, that is only the time to connect.
-func (c *check) limit() time.Duration {
-	if c.waits {
-		return connectLimit
-	}
-	return c.Timeout
+// forWitnesses returns a check with the pace of c, which asks for no page.
+func (c *check) forWitnesses() *check {
+	pace := *c
+	pace.waits, pace.sparse = false, false
+	pace.Timeout, pace.Slow = c.limit, 0
+	return &pace
 }
 
 // connects reports whether a check only opens a connection, and does not need the exact time of the answer.
 func (c *check) connects() bool { return c.Type == steering.CheckTCP && c.Slow == 0 }
 
-func (c *check) isWeb() bool { return c.Type == steering.CheckHTTP || c.Type == steering.CheckHTTPS }
+// UsualPageTimeout is the time for a page if a check has no timeout. It leaves room for the round trips of TLS and HTTP
+// between any two places on earth.
+const UsualPageTimeout = 2 * time.Second
 
 func withDefaults(c steering.Check) steering.Check {
 	c.Type = cmp.Or(c.Type, steering.CheckTCP)
 	c.Port = cmp.Or(c.Port, 443)
 	c.Interval = cmp.Or(max(c.Interval, 0), time.Second)
-	c.Timeout = cmp.Or(max(c.Timeout, 0), 500*time.Millisecond)
+	if c.Timeout <= 0 {
+		c.Timeout, c.PageTimeout = 500*time.Millisecond, UsualPageTimeout
+	}
 	c.Fall = cmp.Or(max(c.Fall, 0), 6)
 	c.Rise = cmp.Or(max(c.Rise, 0), 5)
 	c.Path = cmp.Or(c.Path, "/")

@@ -48,7 +48,7 @@ type rules struct {
 	remember time.Duration // how long a fall is remembered; 0: not at all
 	scored   bool          // losses count in a lossScore; false for uplinks, see Prober.Losses
 	waits    bool          // see pageWatch; status 429 is no loss, because it makes requests rarer
-	sparse   bool          // see Turn; clients return at once after a blip
+	blips    bool          // clients return at once after a short outage, see wasBlip
 }
 
 // history turns the results of one target's probes into a vote.
@@ -66,7 +66,6 @@ type history struct {
 	passes       int       // number of consecutive successes of regular probes at the end of the results
 	lastLoss     failure
 	sameLosses   int           // number of consecutive losses with this failure
-	lateAfter    time.Duration // the timeout, if a patient probe has got the page after it; otherwise 0
 	failedFor    time.Duration // estimated total length of the outages in fallMemory
 	losses       window
 	score        lossScore // stays zero unless rules.scored is set
@@ -78,7 +77,6 @@ type history struct {
 	silentSince time.Time
 
 	sporadic  bool // the last run of failures was too short for an outage
-	hangs     bool // the last probe of a web server connected, and then timed out
 	presumed  bool // the target is presumed down; only used while there is no vote
 	disputed  bool // the vote is down, but the verdict is not: past falls do not delay the rise
 	overruled bool // the vote was disputed when the target answered again, so no client has to return
@@ -151,10 +149,6 @@ func (h *history) finish(r result, now time.Time) (steering.Vote, bool) {
 }
 
 func (h *history) down() bool { return h.voted && h.vote.State == steering.VoteDown }
-
-// mayBeLate reports whether a target that is down may only be slow. It may still serve clients, because they wait
-// longer than probes.
-func (h *history) mayBeLate() bool { return h.down() && h.hangs }
 
 // isUnsettled reports whether recent losses still affect the vote, or soon may.
 func (h *history) isUnsettled() bool {
@@ -229,12 +223,6 @@ func (h *history) count(p pendingProbe, now time.Time) {
 		if !p.recheck {
 			h.passes++
 		}
-	}
-
-	if !h.mayBeLate() {
-		h.lateAfter = 0
-	} else if h.lateAfter != 0 && p.failure == timeout {
-		p.failure = slowerThan(h.lateAfter)
 	}
 
 	lost := p.outcome != passed
@@ -318,6 +306,9 @@ func (w *window) add(failed bool) {
 func (w *window) isLossy() bool {
 	return w.known == windowSize && bits.OnesCount32(w.lost)*100 > 30*windowSize
 }
+
+// isLosing reports whether more than one of the last ten probes was lost.
+func (w *window) isLosing() bool { return bits.OnesCount32(w.lost&(1<<10-1)) > 1 }
 
 // isHeavy reports whether so many probes are lost that any other lossy target is better. The threshold is lower if the
 // loss was already heavy.
@@ -463,7 +454,7 @@ const longestBlip = 20 * time.Second
 // wasBlip reports whether the recent outages were so short that clients need no ramp.
 func (h *history) wasBlip() bool {
 	wasOneRequest := h.lastLoss == overdue && h.fallMemory.falls <= 1 && h.outage == nil
-	return wasOneRequest || (h.rules.sparse && h.failedFor > 0 && h.failedFor < longestBlip)
+	return wasOneRequest || (h.rules.blips && h.failedFor > 0 && h.failedFor < longestBlip)
 }
 
 // nextDetail returns the vote's detail. If the reasons of losses alternate, this must not cause a new sheet with every

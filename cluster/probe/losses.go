@@ -140,18 +140,24 @@ func (p *Prober) Losses() []steering.Loss {
 	return list
 }
 
-// countAttempt counts a finished probe of an uplink or witness.
-func (p *Prober) countAttempt(attempt probe, failed bool, now time.Time) {
+// countAttempt counts a finished probe of an uplink or witness. While pages fail, a connection alone shows no success.
+func (p *Prober) countAttempt(attempt probe, a reply, failed bool, now time.Time) {
 	loss := attempt.watch.loss
 	if failed {
 		loss.lastFailure = now
 	}
-
-	if attempt.kind != recheck {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		loss.add(attempt.at, failed)
+	if failed && a.request != nil {
+		loss.lastBadPage = now
 	}
+
+	isNoTest := a.onlyConnected && now.Sub(loss.lastBadPage) < extraDuration
+	if isNoTest || (attempt.kind == recheck && !attempt.measures) {
+		return
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	loss.add(attempt.at, failed)
 }
 
 // isDoubtful reports whether the cluster sees signs of loss on a target.

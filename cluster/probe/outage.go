@@ -12,7 +12,7 @@ import (
 // minute. But regular probes come in the order of a hash, so consecutive ones are a random sample of the names. If the
 // whole sample fails, for whatever reason, the server is down:
 //
-//	probe of a URL check on a crowded address      effect on the checks of the same owners and port
+//	probe of a web service on a crowded address    effect on the checks of the same owners and port
 //	passes                                         failures of probes that started earlier no longer count
 //	is regular and fails, and the vote was up      counts; the outageSample-th such failure brings all votes down
 //	other                                          none
@@ -46,7 +46,7 @@ func listOwners(owners map[steering.TargetID][]string) map[steering.TargetID]str
 	return lists
 }
 
-// sample has the recent results of the URL checks of one port.
+// sample has the recent results of the web services of one port.
 type sample struct {
 	passed time.Time   // start of the last probe that passed
 	failed []time.Time // starts of the later probes that count as failures
@@ -72,7 +72,7 @@ func (s *scheduler) recheckRank(w *watch) rank {
 // sampleResult adds a result to the sample of its port. Call it before the result counts for the vote.
 func (s *scheduler) sampleResult(p probe, r result, now time.Time) {
 	w := p.watch
-	if r.outcome == void || !w.host.isCrowded() || !w.check.waits {
+	if r.outcome == void || !w.host.isCrowded() || !w.isWebService() {
 		return
 	}
 
@@ -93,13 +93,13 @@ func (s *scheduler) sampleResult(p probe, r result, now time.Time) {
 	s.samples[at] = m
 }
 
-// shareOutage gives the failure r to all URL checks of a port, except those that were down before the outage.
+// shareOutage gives the failure r to all web services of a port, except those that were down before the outage.
 func (s *scheduler) shareOutage(at hostPort, r result, since, now time.Time) {
 	o := &outage{}
 	for _, w := range s.scheduled {
 		h := w.history
 		failedEarlier := h.down() && h.failingSince.Before(since)
-		if s.portOf(w) != at || !w.check.waits || failedEarlier {
+		if s.portOf(w) != at || !w.isWebService() || failedEarlier {
 			continue
 		}
 

@@ -9,13 +9,13 @@ import (
 	"leeward/steering"
 )
 
-// A request takes a worker of a web server, and a connection does not. So a probe of a URL check first connects, and
+// A request takes a worker of a web server, and a connection does not. So a probe of a web server first connects, and
 // asks for the page only if no other request of that check is running. It then waits for the page as a visitor would.
 // The other probes end with the connection. They still show a closed port, a dead host and a loss of packets.
 
 const (
 	connectLimit  = 2 * time.Second
-	leastPatience = 10 * time.Second       // see watch.patience
+	leastPatience = 10 * time.Second       // see watch.visitorsWait
 	latestPage    = 30 * time.Second       // unless the timeout asks for more, see giveUp
 	grace         = 2 * time.Second        // after the timeout, until a page is overdue
 	quickPage     = 100 * time.Millisecond // see beginRequest
@@ -60,7 +60,7 @@ const (
 	hung           // until the probe gave up
 )
 
-// pageWatch is the part of a watch that only URL checks of web servers have. A probe sets the field running, and the
+// pageWatch is the part of a watch that only checks of web servers have. A probe sets the field running, and the
 // scheduler does everything else.
 type pageWatch struct {
 	running atomic.Pointer[request]
@@ -71,6 +71,7 @@ type pageWatch struct {
 	lastAsked time.Time // start of the last request
 	limited   time.Time // when the server last said 429
 	myTurn    bool      // the next regular probe asks for the page, see Turn
+	skips     bool      // some regular probes leave the page to other nodes
 	due       bool      // a request is due before the next regular probe
 	redirects int       // see reply.redirects
 	prompts   int       // connections that are due, see Prober.Prompt
@@ -80,6 +81,7 @@ type pageWatch struct {
 	unconnected int  // consecutive probes that could not connect
 	load        pageLoad
 
+	last      result        // of the last page
 	took      time.Duration // by the last page that has passed
 	lateScore int
 	slow      bool
@@ -126,9 +128,12 @@ func (g *pageWatch) abandon() {
 	}
 }
 
+// visitorsWait returns for how long a visitor is taken to wait for a page.
+func (w *watch) visitorsWait() time.Duration { return max(leastPatience, 2*w.check.Timeout) }
+
 // patience returns after how long a request is given up. It is longer if the last page was very late.
 func (w *watch) patience() time.Duration {
-	return max(leastPatience, 2*w.check.Timeout, min(2*w.pages.took, latestPage))
+	return max(w.visitorsWait(), min(2*w.pages.took, latestPage))
 }
 
 // countPage takes note of a page that has passed the check.
@@ -261,6 +266,7 @@ func (s *scheduler) scheduleLook(w *watch, after time.Duration, now time.Time) {
 //	probe                                                  counts as
 //	has only connected, and packets have been lost lately  its result, if the last page has passed
 //	has only connected, during the recovery delay          the same
+//	has only connected, and the check has Check.Slow       the last page, if that has passed
 //	has only connected                                     nothing
 //	has given up, for the first time, on a lossy line      one timeout
 //	has given up                                           enough failures for a down vote
@@ -283,7 +289,11 @@ func (w *watch) weighPage(a reply, r result) (_ result, times int) {
 	if a.onlyConnected {
 		g.lineLoss = g.lineLoss || (r.outcome == delayed && g.works)
 		recovers := g.works && g.waited == 0 && w.history.down() && w.history.failures == 0
-		if !g.hasLineLoss() && !recovers {
+		switch {
+		case g.hasLineLoss(), recovers:
+		case w.check.Slow > 0 && g.works && g.waited == 0:
+			r.outcome, r.failure = g.last.outcome, g.last.failure
+		default:
 			r.outcome = void
 		}
 		return r, 1
@@ -337,8 +347,8 @@ func (w *watch) countAnswer(r result, a reply) {
 	g := w.pages
 	g.redirects = a.redirects
 	g.givenUp, g.waited = 0, 0
-	g.works = r.outcome != failed
-	if r.outcome != passed || (!w.history.isUnsettled() && !w.history.down()) {
+	g.works, g.last = r.outcome != failed, r
+	if r.outcome != passed || w.isSettled() {
 		g.lineLoss = r.outcome == delayed
 	}
 
@@ -363,10 +373,19 @@ func (w *watch) countAnswer(r result, a reply) {
 	}
 }
 
+// isSettled reports whether the vote is up, and no past loss is still being counted.
+func (w *watch) isSettled() bool {
+	h := w.history
+	return !h.isUnsettled() && !h.down() && (h.rules.scored || h.losses.lost == 0)
+}
+
 // losesPackets reports whether the way to the server may be the reason for a late page.
 func (w *watch) losesPackets() bool {
 	h := w.history
 	isRecent := h.score.points > lossWeight && h.score.passes < passesAfterDown
+	if !h.rules.scored {
+		isRecent = h.losses.isLosing()
+	}
 	return w.pages.lineLoss && w.pages.works && (h.failures > 0 || isRecent)
 }
 
@@ -374,6 +393,7 @@ func (w *watch) losesPackets() bool {
 //
 //	pages                                             history      vote
 //	none, from a second request either                any          down: timeout
+//	the last came too late for a visitor, in a colo   not failing  down: slow
 //	the last has passed, but late                     down         lossy: slow
 //	often late, or the last was overdue               up           lossy: slow
 //	one is overdue, and no lost packet explains that  any          down: overdue, unless it is down for another cause
@@ -390,6 +410,8 @@ func (w *watch) voteWithTimes(now time.Time) (_ steering.Vote, voted bool) {
 	switch {
 	case waited > w.patience()+limit:
 		return w.overruled(steering.VoteDown, timeout, now), true
+	case w.target.Uplink != steering.NoUplink && !stillFails && g.took > w.visitorsWait():
+		return w.overruled(steering.VoteDown, slowerThan(w.visitorsWait()), now), true
 	case h.down() && !stillFails && g.took > limit, isUp && isSlow:
 		return w.overruled(steering.VoteLossy, slowerThan(limit), now), true
 	case waited > limit+grace-lookEvery && !isSlow && !stillFails && !w.losesPackets():

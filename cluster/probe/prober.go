@@ -18,7 +18,7 @@ import (
 // Options configure a Prober. The zero value probes port 443 by TCP at the default pace.
 type Options struct {
 	// Check is how uplinks are probed. Zero fields get the defaults of the configuration: tcp, port 443, interval 1 s,
-	// timeout 500 ms, fall 6, rise 5, path /, status 200, qtype SOA. Verify has no default.
+	// timeout 500 ms and 2 s for a page, fall 6, rise 5, path /, status 200, qtype SOA. Verify has no default.
 	Check steering.Check
 	// Checks are the named checks of services, with the same defaults.
 	Checks map[string]steering.Check
@@ -41,6 +41,7 @@ type Options struct {
 type Prober struct {
 	// named has the checks of the Options. "" is the check of uplinks, and its pace also applies to witnesses.
 	named       map[string]*check
+	ofWitnesses *check
 	seed        uint64 // makes phase() return other times for each observer
 	remember    time.Duration
 	maxRunning  int // probes at the same time; each needs an open file
@@ -90,21 +91,22 @@ func New(o Options) *Prober {
 	}
 
 	return &Prober{
-		named:      checks,
-		checks:     checks,
-		seed:       observerSeed(o.Observer),
-		remember:   o.Hold,
-		maxRunning: halfOfFiles(),
-		logger:     o.Logger,
-		control:    o.Control,
-		lag:        &lagMeter{now: time.Now},
-		now:        o.Now,
-		usedCPU:    usedCPU,
-		news:       map[steering.TargetID]struct{}{},
-		prompts:    map[steering.TargetID]bool{},
-		prompted:   make(chan struct{}, 1),
-		assigned:   make(chan struct{}, 1),
-		changed:    make(chan struct{}, 1),
+		named:       checks,
+		ofWitnesses: checks[""].forWitnesses(),
+		checks:      checks,
+		seed:        observerSeed(o.Observer),
+		remember:    o.Hold,
+		maxRunning:  halfOfFiles(),
+		logger:      o.Logger,
+		control:     o.Control,
+		lag:         &lagMeter{now: time.Now},
+		now:         o.Now,
+		usedCPU:     usedCPU,
+		news:        map[steering.TargetID]struct{}{},
+		prompts:     map[steering.TargetID]bool{},
+		prompted:    make(chan struct{}, 1),
+		assigned:    make(chan struct{}, 1),
+		changed:     make(chan struct{}, 1),
 	}
 }
 
@@ -123,6 +125,9 @@ type Assignment struct {
 	// Lossy reports whether a new service is known to fail in part. The service then begins with a lossy vote, if
 	// another check of this node also finds its address down or lossy, or in the first assignment. Lossy may be nil.
 	Lossy func(steering.Target) bool
+	// Passed reports whether a server has passed this node's probes before, as in an earlier process. Until it has, its
+	// failures get no vote, see steering.UplinkCheck. Passed may be nil.
+	Passed func(steering.TargetID) bool
 	// Owners lists the owners of each service. "" is the operator, and services with no other owner may be omitted. If
 	// probes must wait, owners take turns. A service with several owners gets the best pace among them.
 	Owners map[steering.TargetID][]string
@@ -157,6 +162,7 @@ func (p *Prober) Assign(a Assignment) {
 	}
 
 	checks := maps.Clone(p.named)
+	checks[steering.UplinkCheck] = checks[""]
 	watches := make(map[steering.TargetID]*watch, len(a.Targets)+len(a.Witnesses))
 
 	for _, t := range a.Targets {
@@ -177,13 +183,15 @@ func (p *Prober) Assign(a Assignment) {
 			w = p.newWatch(t, c, a.Down != nil && a.Down(t.ID))
 			w.own, w.near = slices.Contains(a.Own, t.Addr), slices.Contains(a.Near, t.Addr)
 			w.behindNAT = w.own && a.BehindNAT
+			isUnproven := t.Check == steering.UplinkCheck && (a.Passed == nil || !a.Passed(t.ID))
+			w.unproven.Store(isUnproven)
 
 			before, troubled := found[t.Addr]
 			if before.Silent() {
 				w.history.silentSince = before.Since
 			}
 			lacksOwnEvidence := troubled || len(p.watches) == 0
-			if lacksOwnEvidence && w.isService() && a.Lossy != nil && a.Lossy(t) {
+			if lacksOwnEvidence && w.isService() && !isUnproven && a.Lossy != nil && a.Lossy(t) {
 				now := p.now().UTC().Truncate(time.Millisecond)
 				w.vote = steering.Vote{Target: t.ID, State: steering.VoteLossy, Since: now}
 				failureIn(before).putInto(&w.vote)
@@ -199,7 +207,7 @@ func (p *Prober) Assign(a Assignment) {
 	for _, witness := range a.Witnesses {
 		w := p.watches[witness.ID]
 		if w == nil || cmp.Or(w.guest(), &guest{}).zone != witness.Zone {
-			w = p.newWatch(steering.Target{ID: witness.ID, Addr: witness.Addr.Addr()}, checks[""], false)
+			w = p.newWatch(steering.Target{ID: witness.ID, Addr: witness.Addr.Addr()}, p.ofWitnesses, false)
 			if witness.Zone != "" {
 				w.loss.guest = &guest{zone: witness.Zone}
 			}
@@ -232,7 +240,7 @@ func (p *Prober) newWatch(t steering.Target, c *check, presumedDown bool) *watch
 		remember: p.remember,
 		scored:   t.Check != "",
 		waits:    c.waits,
-		sparse:   c.sparse,
+		blips:    c.sparse || (c != p.ofWitnesses && t.Uplink != steering.NoUplink),
 	}
 	w := &watch{target: t, check: c, history: newHistory(t.ID, r, presumedDown)}
 	if c.waits {
@@ -269,6 +277,7 @@ func (p *Prober) restoreVote(w *watch) {
 		return
 	}
 
+	w.unproven.Store(false)
 	vote := w.vote
 	if w.pages != nil && vote.Cause == steering.CauseSlow { // the history does not count late pages
 		w.pages.slow, w.pages.lateScore = true, slowScore
@@ -356,12 +365,12 @@ func (p *Prober) ProbeTime(id steering.TargetID) time.Duration {
 }
 
 // Pending reports whether a target still waits for its first vote. It returns false if this node cannot probe the
-// target, or if only the other names of its server have delayed that vote.
+// target, if it may never answer, or if only the other names of its server have delayed that vote.
 func (p *Prober) Pending(id steering.TargetID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	w := p.watches[id]
-	return w != nil && !w.voted && !w.unable && !w.queued
+	return w != nil && !w.voted && !w.unable && !w.queued && !w.unproven.Load()
 }
 
 // setQueued records that a check without a vote waits for its turn. That is no sign of trouble.
@@ -426,7 +435,7 @@ func (s *scheduler) publishHistory(w *watch, now time.Time) {
 		v, voted = w.voteWithTimes(now)
 	}
 
-	if voted && w.localFaults < w.check.Fall {
+	if voted && w.localFaults < w.check.Fall && !w.unproven.Load() {
 		s.publish(w, v, now)
 	} else {
 		s.dropVote(w)
@@ -602,7 +611,7 @@ func (s *scheduler) discardBlindVotes(answered *watch, now time.Time) {
 	// When a node goes blind, the votes of all targets fall within a short time.
 	stretched := s.Strain().Stretched
 	fellThen := func(w *watch) bool {
-		within := 2*w.check.Interval + 2*w.check.limit() + time.Duration(w.check.Fall)*recheckEvery
+		within := 2*w.check.Interval + 2*w.check.limit + time.Duration(w.check.Fall)*recheckEvery
 		if w.isService() {
 			within = time.Duration(float64(within) * max(1, stretched[w.lane.owner]))
 		}

@@ -134,7 +134,7 @@ func (r *runner) ask(ctx context.Context, p probe) (a reply) {
 	limited, cancel := context.WithCancelCause(context.WithValue(ctx, replyKey{}, &a))
 	defer cancel(nil)
 	expire := func() { cancel(context.DeadlineExceeded) }
-	limit := r.lag.after(p.timeout(), expire)
+	limit := r.lag.after(p.watch.check.limit, expire)
 	began, lag := time.Now(), r.lag.total()
 
 	// A page has its own time, which begins with the connection.
@@ -190,7 +190,7 @@ func (r *runner) send(ctx context.Context, p probe) error {
 
 // end passes a reply to the scheduler. It marks the reply as late if this node lagged during the probe.
 func (r *runner) end(e ended) {
-	e.late = r.lag.total()-e.lag > e.watch.check.limit()/5
+	e.late = r.lag.total()-e.lag > e.watch.check.limit/5
 	if e.validity != nil {
 		e.watch.validity.Store(e.validity)
 	}

@@ -129,7 +129,7 @@ func (s *scheduler) adopt(now time.Time) {
 
 	for id, w := range watches {
 		if old := replaced[w.addrPort()]; old != nil && old.heir == nil && w.opensPort() && s.scheduled[id] == nil &&
-			old.lane.owner == owners[id] && old.check.limit() == w.check.limit() {
+			old.lane.owner == owners[id] && old.check.limit == w.check.limit {
 			w.succeed(old)
 		}
 		if s.scheduled[id] != w || w.gone {
@@ -143,6 +143,7 @@ func (s *scheduler) adopt(now time.Time) {
 	}
 
 	s.scheduled = watches
+	s.alignServers()
 	s.findHosts()
 	maps.DeleteFunc(s.samples, func(at hostPort, _ sample) bool { return !at.host.isCrowded() })
 	s.reportCrowded()
@@ -193,14 +194,32 @@ func (s *scheduler) add(w *watch, watches int, now time.Time) {
 		id := steering.TargetID(observerSeed(w.target.Check))
 		first = clock + phase(id, s.seed, within)
 		w.next = nextStart(phase(id, s.seed, w.check.Interval)-w.check.Interval, first+gap, w.check.Interval)
-	case w.isService() && w.check.isWeb() && w.next > first:
+	case w.isWebService() && w.next > first:
 		w.next = max(w.next, first+gap)
 	}
 	s.scheduleRegular(w, first)
 }
 
-// findHosts sets the field host of each watch, through which the probes to one address share a rate limit. For an
-// uplink or witness it sets the field only if a service has the same address.
+// alignServers lets the servers of an uplink be probed together with its first target. An uplink is down only when its
+// servers are, so later probes of these would delay a failover.
+func (s *scheduler) alignServers() {
+	first := map[steering.UplinkIndex]*watch{}
+	for _, w := range s.scheduled {
+		other := first[w.target.Uplink]
+		if !w.isService() && w.witness == nil && (other == nil || w.target.ID < other.target.ID) {
+			first[w.target.Uplink] = w
+		}
+	}
+
+	for _, w := range s.scheduled {
+		if lead := first[w.target.Uplink]; lead != nil && w.target.Check == steering.UplinkCheck {
+			w.next += (lead.next - w.lane.behind - w.next) % w.check.Interval
+		}
+	}
+}
+
+// findHosts sets the field host of each watch, through which the probes to one address share a rate limit and a web
+// server. For an uplink or witness it sets the field only if it asks for pages, or if a service has the same address.
 func (s *scheduler) findHosts() {
 	before, addresses := s.hosts, map[netip.Addr]*address{}
 	for key, h := range before {
@@ -230,6 +249,7 @@ func (s *scheduler) findHosts() {
 			w.host.rate += 1 / w.check.Interval.Seconds()
 		}
 		if w.pages != nil {
+			w.host = hostOf(w)
 			w.pages.server = w.host.serverAt(w.check.Port)
 		}
 	}
@@ -367,9 +387,9 @@ func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 
 	if due.kind == regular {
 		if clock := s.clock(w.lane, due.rank, now); w.next <= clock {
-			w.next = nextStart(w.next, clock, w.check.Interval)
+			w.next = nextStart(w.next, clock, w.interval())
 		}
-		if w.check.sparse {
+		if w.pages != nil {
 			s.takeTurn(w, now)
 		}
 		s.scheduleRegular(w, w.next)

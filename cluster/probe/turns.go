@@ -7,8 +7,9 @@ import (
 	"leeward/steering"
 )
 
-// A check is sparse if it asks a web server for a URL at a long interval. Two things keep its detection quick: the
-// nodes take turns, and news from another node prompts a probe.
+// The nodes take turns to ask a web server for its page, and news from another node prompts a probe. A check is sparse
+// if it has a long interval. Its probes then start at even distances, so that the nodes together still notice a failure
+// soon. Other checks connect at their own moment in each interval.
 
 const (
 	sparseInterval = 5 * time.Second        // the shortest interval of a sparse check
@@ -36,11 +37,18 @@ func (t Turn) next(interval, offset time.Duration, now time.Time) (wait time.Dur
 	return due - since, (due+step/2)%round < step
 }
 
-// takeTurn sets the time of the next regular probe of a sparse check, unless no other probes its server.
+// asksAt reports whether a probe at a time asks for the page, if there is one probe in each interval.
+func (t Turn) asksAt(at time.Time, interval time.Duration) bool {
+	round := int64(t.Of+1) / 2
+	return at.Add(t.Ahead).UnixNano()/int64(interval)%round == int64(t.Index)%round
+}
+
+// takeTurn decides whether the next regular probe of a web server asks for the page. For a sparse check, it also sets
+// the time of that probe.
 func (s *scheduler) takeTurn(w *watch, now time.Time) {
 	g, interval := w.pages, w.check.Interval
-	g.myTurn = true
-	if s.turnOf == nil {
+	g.myTurn, g.skips = true, false
+	if s.turnOf == nil || w.unproven.Load() {
 		return
 	}
 	turn := s.turnOf(w.target)
@@ -50,23 +58,31 @@ func (s *scheduler) takeTurn(w *watch, now time.Time) {
 		return
 	}
 
+	clock := s.clock(w.lane, w.regular.rank, now)
+	g.skips = turn.Of > 2
+	if !w.check.sparse {
+		failsInPart := w.history.isUnsettled() && !w.history.lastLoss.cause.Silent()
+		g.myTurn = (failsInPart && g.load == light) || turn.asksAt(now.Add(w.next-clock), interval)
+		return
+	}
+
 	id := w.target.ID
 	if len(s.scheduled) <= sampleSize { // the addresses of a check are probed together, see scheduler.add
 		id = steering.TargetID(observerSeed(w.target.Check))
 	}
 	wait, asks := turn.next(interval, phase(id, 0, interval), now)
-	w.next = s.clock(w.lane, routine, now) + wait
+	w.next = clock + wait
 
 	hasMissedTurn := now.Sub(g.lastAsked) > interval*time.Duration(turn.Of)
 	g.myTurn = asks || (hasMissedTurn && !g.lastAsked.IsZero())
 }
 
-// Prompt asks for a probe of a target at once, because there is a sign of trouble, or of its end. page says that a
-// connection would not show it. Prompt ignores the checks that probe often anyway.
+// Prompt asks for a probe of a web server at once, because there is a sign of trouble, or of its end. page says that a
+// connection would not show it. Prompt ignores the checks that make such a probe often anyway.
 func (p *Prober) Prompt(id steering.TargetID, page bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if w := p.watches[id]; w != nil && w.check.sparse {
+	if w := p.watches[id]; w != nil && w.check.waits && (page || w.check.sparse) {
 		p.prompts[id] = p.prompts[id] || page
 		util.Signal(p.prompted)
 	}
@@ -91,8 +107,10 @@ func (s *scheduler) promptSilent() {
 //
 //	server                                             gets
 //	has more checks than MaxRate allows                nothing: it is being probed at any moment
-//	is down, because it accepts no connection          a request
+//	is asked for its page at a short interval          nothing
 //	works quickly, and the prompt is about its page    a request
+//	gets a connection at a short interval              nothing
+//	is down, because it accepts no connection          a request
 //	works                                              some connections
 func (s *scheduler) followPrompts(now time.Time) {
 	s.mu.Lock()
@@ -107,7 +125,13 @@ func (s *scheduler) followPrompts(now time.Time) {
 		}
 
 		switch g := w.pages; {
-		case w.history.down() && g.unconnected > 0, g.works && g.load == light && page:
+		case !w.check.sparse && !g.skips:
+			continue
+		case g.works && g.load == light && page:
+			g.due = true
+		case !w.check.sparse:
+			continue
+		case w.history.down() && g.unconnected > 0:
 			g.due = true
 		case g.works:
 			g.prompts = promptedProbes

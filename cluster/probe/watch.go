@@ -21,7 +21,6 @@ const (
 	recheckURLEvery = 300 * time.Millisecond
 	watchEvery      = 1500 * time.Millisecond
 	measureEvery    = 200 * time.Millisecond
-	longestWait     = 10 * time.Second
 )
 
 // probeKind is the reason for a probe.
@@ -32,7 +31,6 @@ const (
 	recheck                      // right after a failure
 	extra                        // measures loss after a failure, or on a doubtful target; does not count for the vote
 	connectOnly                  // only connects to a web server, to show whether this node's line loses packets
-	patient                      // of a named check: waits up to longestWait for a page that is not sent in time
 	look                         // no probe: see lookAtRequest
 )
 
@@ -76,6 +74,9 @@ type watch struct {
 	vote       steering.Vote
 	took       atomic.Int64 // see Prober.ProbeTime
 
+	unproven atomic.Bool // it is a server that has never passed, so a firewall may be in the way
+	misses   int         // probes that have failed while it was unproven
+
 	validity atomic.Pointer[validity] // of the last certificate that the target has shown
 }
 
@@ -87,27 +88,22 @@ type lossWatch struct {
 	measuring   int       // running extra probes
 	lastAttempt time.Time // start of the last regular or extra probe
 	lastFailure time.Time // end of the last failed probe
+	lastBadPage time.Time // end of the last probe that connected, and then failed
 }
 
 // probe is a probe that has started.
 type probe struct {
-	watch *watch
-	lane  *lane
-	order uint64 // its number in the history
-	kind  probeKind
-	asks  bool // for the page, if the check waits for pages
-	at    time.Time
-	lag   time.Duration // the total of the lag meter at its start
+	watch    *watch
+	lane     *lane
+	order    uint64 // its number in the history
+	kind     probeKind
+	asks     bool // for the page, if the check waits for pages
+	measures bool // it is a recheck in place of an extra probe
+	at       time.Time
+	lag      time.Duration // the total of the lag meter at its start
 }
 
-func (p probe) deadline() time.Time { return p.at.Add(p.timeout()) }
-
-func (p probe) timeout() time.Duration {
-	if p.kind == patient {
-		return longestWait
-	}
-	return p.watch.check.limit()
-}
+func (p probe) deadline() time.Time { return p.at.Add(p.watch.check.limit) }
 
 // finishedProbe is the evaluated result of a probe. If a fault of this node prevented the probe, localFault is that
 // fault.
@@ -117,6 +113,8 @@ type finishedProbe struct {
 }
 
 func (w *watch) isService() bool { return w.loss == nil }
+
+func (w *watch) isWebService() bool { return w.isService() && w.check.waits }
 
 func (w *watch) guest() *guest {
 	if w.isService() {
@@ -145,7 +143,7 @@ func (w *watch) addrPort() netip.AddrPort {
 func (w *watch) succeed(old *watch) {
 	h, was := w.history, old.history
 	old.heir, w.inFlight, h.probes, h.oldest = w, old.inFlight, was.probes, was.oldest
-	if !was.down() && !was.hangs && was.lastLoss.cause.Silent() {
+	if !was.down() && was.lastLoss.cause.Silent() {
 		h.failures, h.failingSince, h.lastLoss, h.score = was.failures, was.failingSince, was.lastLoss, was.score
 	}
 }
@@ -166,8 +164,6 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 		}
 	case now.Sub(w.limited) < limitWindow && !g.hasLineLoss(), g.isOccupied(), !w.guest().mayAsk(recheck, h, now):
 		needed = false
-	case h.mayBeLate():
-		every, needed = longestWait, true
 	case w.mayBeBlip(now):
 		every, needed = sparseInterval, true
 	case needed && steering.IsURL(w.target.Check):
@@ -250,9 +246,12 @@ func (w *watch) start(kind probeKind, now time.Time) probe {
 	switch {
 	case kind == recheck:
 		p.kind, p.asks = w.startRecheck(now)
-	case w.pages != nil:
+	case kind == regular && w.pages != nil:
 		p.asks = w.asksForPage(regular, now)
-	case !w.isService():
+	case kind == extra && w.measuresPages() && w.asksForPage(extra, now):
+		p.kind, p.asks, p.measures = recheck, true, true
+	}
+	if kind != recheck && !w.isService() {
 		w.loss.lastAttempt = now
 	}
 	if g := w.guest(); g != nil {
@@ -263,13 +262,20 @@ func (w *watch) start(kind probeKind, now time.Time) probe {
 	case extra:
 		w.loss.measuring++
 		return p
-	case connectOnly, patient:
+	case connectOnly:
 		return p
 	}
 
 	w.inFlight++
 	p.order = w.history.start(p.kind == recheck, now)
 	return p
+}
+
+// measuresPages reports whether an extra probe may ask for the page. Only requests show that a part of them fails. They
+// are not needed if packets are lost, and a server that is slow must get no more work.
+func (w *watch) measuresPages() bool {
+	g := w.pages
+	return g != nil && !g.lineLoss && g.load == light && !w.history.down() && g.running.Load() == nil
 }
 
 // startRecheck returns the kind of probe that a recheck makes, and whether it asks for a page.
@@ -288,9 +294,7 @@ func (w *watch) startRecheck(now time.Time) (_ probeKind, asks bool) {
 		return recheck, false
 	case w.mayBeBlip(now):
 		return regular, w.asksForPage(extra, now)
-	case h.mayBeLate():
-		return patient, false
-	case isForOthers && w.check.isWeb() && w.isService():
+	case isForOthers && w.isWebService():
 		return connectOnly, false
 	case g != nil && !w.asksForPage(recheck, now):
 		return recheck, false
@@ -326,7 +330,7 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 
 	// With deadlines of different lengths, the end of an outage would look like a loss of packets.
 	if !w.isService() && e.result.outcome != void && !a.late {
-		s.countAttempt(p, e.result.outcome == failed, now)
+		s.countAttempt(p, a, e.result.outcome == failed, now)
 	}
 
 	switch p.kind {
@@ -338,11 +342,6 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 			w.pages.lineLoss = true
 		}
 		s.publishHistory(w, now)
-	case patient:
-		w.history.lateAfter = 0
-		if a.err == nil && a.took > w.check.Timeout {
-			w.history.lateAfter = w.check.Timeout
-		}
 	default:
 		s.countForVote(p, a, e, now)
 	}
@@ -351,13 +350,16 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 
 // evaluate returns the result of a probe, and takes note of an answer.
 func (s *scheduler) evaluate(p probe, a reply, now time.Time) finishedProbe {
-	w, limit := p.watch, p.watch.check.Slow
-	if w.witness != nil {
-		limit = 0 // witnesses are never slow
+	w := p.watch
+	if a.request != nil {
+		a.took += a.request.handshake() // Check.Slow is for the whole probe
 	}
 	a.repeated = a.repeated && w.history.rules.scored
 	a.cancelled = a.cancelled || w.gone
-	e := conclude(p.order, a, w.target.Addr, limit)
+	e := conclude(p.order, a, w.target.Addr, w.check.Slow)
+	if w.unproven.Load() {
+		e.result = w.prove(e.result, a)
+	}
 
 	silent := e.result.outcome == failed && e.result.failure.cause.Silent()
 	if silent && w.behindNAT && !w.answered { // many NAT routers do not let a host reach its own public address
@@ -385,14 +387,38 @@ func (s *scheduler) evaluate(p probe, a reply, now time.Time) finishedProbe {
 	return e
 }
 
+// prove returns the result of a server that has never passed. Only the first success of the whole check counts.
+func (w *watch) prove(r result, a reply) result {
+	switch {
+	case r.outcome == void:
+	case r.outcome == failed:
+		w.misses++
+		r.outcome = void
+	case !a.onlyConnected:
+		w.unproven.Store(false)
+	}
+	return r
+}
+
+// A server that has failed its first missesOfHidden probes gets only one in hiddenStretch, until it passes.
+const (
+	missesOfHidden = 60
+	hiddenStretch  = 10
+)
+
+// interval returns the time between two regular probes.
+func (w *watch) interval() time.Duration {
+	if w.unproven.Load() && w.misses >= missesOfHidden {
+		return hiddenStretch * w.check.Interval
+	}
+	return w.check.Interval
+}
+
 // countForVote counts the result of a regular probe or a recheck.
 func (s *scheduler) countForVote(p probe, a reply, e finishedProbe, now time.Time) {
 	w, times := p.watch, 1
 	w.inFlight--
-	if w.pages == nil {
-		canWait := w.check.isWeb() && w.isService() && w.check.Timeout < longestWait
-		w.history.hangs = canWait && e.result.phase == connected && e.result.failure == timeout
-	} else {
+	if w.pages != nil {
 		e.result, times = w.weighPage(a, e.result)
 		if a.request != nil && e.result.outcome != void && w.pages.givenUp == 0 {
 			s.followAnswer(w, now)

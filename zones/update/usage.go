@@ -106,16 +106,17 @@ func (s *State) Growth(r *Request, before, after *zones.Zone) (u Usage) {
 	return u
 }
 
-// targetsOf returns the targets of a zone that count for a source. For the source "", all count.
+// targetsOf returns the targets of a zone that count for a source. For the source "", all count. Servers never do,
+// because no record asks for their check.
 func targetsOf(z *zones.Zone, source string) int {
 	switch {
 	case z == nil:
 		return 0
 	case source == "":
-		return z.ServiceCount() + z.AliasCount()
+		return z.ServiceCount() - z.ServerCount() + z.AliasCount()
 	}
 
-	counts := func(s steering.Service) bool { return s.Source() == source || s.Source() == "" }
+	counts := func(s steering.Service) bool { return !s.IsServer() && (s.Source() == source || s.Source() == "") }
 	return util.Count(z.Services(), counts) + z.AliasCountOf(source)
 }
 

@@ -392,6 +392,9 @@ func (k checker) probe(check *steering.Check, path string) {
 		check.Name, check.Qtype = "", ""
 		k.onlyFor("dns", check.Type, path, "name", "qtype")
 	}
+	if isHTTP && !k.isSet(path+".timeout") && !k.isSet("check.timeout") {
+		check.PageTimeout = probe.UsualPageTimeout
+	}
 	if isHTTP && len(check.Status) == 0 && k.clean(path+".status") {
 		k.badKey(path+".status", "requires at least one status")
 	}
@@ -510,7 +513,8 @@ func (k checker) probeTimes(check *steering.Check, path string) {
 	if k.clean(path+".timeout", path+".interval") && check.Timeout > 10*check.Interval {
 		k.badKey(path+".timeout", "%s is more than ten times %s.interval (%s)", check.Timeout, path, check.Interval)
 	}
-	if k.clean(path+".timeout", path+".slow") && check.Slow >= check.Timeout {
-		k.badKey(path+".slow", "%s is not less than %s.timeout (%s)", check.Slow, path, check.Timeout)
+	timeout := max(check.Timeout, check.PageTimeout)
+	if k.clean(path+".timeout", path+".slow") && check.Slow >= timeout {
+		k.badKey(path+".slow", "%s is not less than %s.timeout (%s)", check.Slow, path, timeout)
 	}
 }

@@ -61,7 +61,7 @@ func (c *Control) services(
 			shown.Hoster = s.Site.ASN
 		}
 		if shown.Slow {
-			shown.ProbeTime = c.probeTime(s.ID)
+			shown.ProbeTime = c.probeTime(s.VotedAs())
 		}
 		list = append(list, shown)
 	}

@@ -244,7 +244,7 @@ func (t *trial) harmTo(g dnsserver.NameGroup, then *dnsserver.View) harm {
 
 // loses reports whether a run is in the failure.
 func (t *trial) loses(reach *steering.Reach, run steering.Run) bool {
-	return slices.Contains(t.uplinks, run.Uplink) || run.Service() != 0 && t.fails(reach.Services()[run.From])
+	return slices.Contains(t.uplinks, run.Uplink) || run.Service() != 0 && t.fails(reach.ServiceOf(run))
 }
 
 func (t *trial) losesUnchecked(reach *steering.Reach) bool {

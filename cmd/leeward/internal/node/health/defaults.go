@@ -4,16 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
-	"leeward/internal/util"
 	"leeward/steering"
 )
 
 // StrictDefaults says what to set if an HTTP check of the configuration fails only by a default that does not suit web
-// sites. The defaults cannot change: where they are meant, a redirect or a slow answer shows a failure.
+// sites. The default cannot change: where it is meant, a redirect shows a failure.
 func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 	if v == nil {
 		return
@@ -35,10 +33,6 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 	for i := range v.Uplinks {
 		add("", &v.Uplinks[i])
 	}
-	fails := func(u steering.UpstreamVerdict) bool { return u.Measured == steering.UpstreamFailing }
-	if n := util.Count(v.Upstreams, fails); n > 0 && n < len(v.Upstreams) { // a slow site is slow through all of them
-		delete(causes, cause{"", steering.CauseTimeout, 0})
-	}
 	for s := range v.TroubledServices() {
 		if s.Check != "" && !steering.IsURL(s.Check) {
 			add(s.Check, &s.Verdict)
@@ -54,10 +48,6 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 				f.Note("%s.status does not have the redirect %d: set type: https, or the path that it leads to",
 					path, code)
 			}
-		}
-		if causes[cause{name, steering.CauseTimeout, 0}] && c.Timeout == 500*time.Millisecond {
-			f.Note("%s.timeout is only %s: if the site works, but answers more slowly, set timeout: 2s",
-				path, c.Timeout)
 		}
 	}
 	note("check", "", cfg.Check)

@@ -200,12 +200,31 @@ func (m *Monitor) Problems(f *api.Findings) {
 				util.Plural(count, "check"), steering.ShortCheck(s.Check), s.Label()).
 				Do("wait for one interval after a start; if this stays, look in the log for why probes cannot be made")
 		}
+		reportUnwatched(f, v, m.cluster.Time().Add(-firstVote))
 		m.reportDoubts(f, v)
 	}
 	m.witnessProblems(f)
 	if why := m.meter.Load().Problem(); why != "" {
 		f.Warn("the load of colo %s cannot be read: %s", m.self.Colo, why)
 	}
+}
+
+// reportUnwatched lists the servers that have passed no probe since a time. That is no fault, as they may well work.
+func reportUnwatched(f *api.Findings, v *steering.Verdicts, since time.Time) {
+	var addrs []netip.Addr
+	for i := range v.Services {
+		if s := &v.Services[i]; v.IsUnwatched(s.ID) && s.Since.Before(since) {
+			addrs = append(addrs, s.Addr)
+		}
+	}
+	if len(addrs) == 0 {
+		return
+	}
+
+	slices.SortFunc(addrs, netip.Addr.Compare)
+	f.Note("served, but not watched: %s. The check of the uplinks has never passed there: "+
+		"let the name servers through the firewall, or remove the records of a dead server",
+		util.FirstFew(util.Map(addrs, netip.Addr.String), 5, ", "))
 }
 
 // reportDoubts reports the faults of nodes, and of the paths between them, for which no server is blamed.

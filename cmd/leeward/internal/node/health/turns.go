@@ -9,8 +9,8 @@ import (
 	"leeward/steering"
 )
 
-// At a long interval, nodes share the work on a web server. They take turns, and each probes at once when another finds
-// a failure, or when the heartbeat of the server's own node stops or returns.
+// Nodes share the work on a web server. They take turns, and each probes at once when another finds a failure, or when
+// the heartbeat of the server's own node stops or returns.
 
 // mostShared is the number of checks up to which the addresses of a server take turns.
 // With more, probe.MaxRate decides.
@@ -19,6 +19,8 @@ const mostShared = 100
 // turnTable has this node's place among those that probe each bucket. It is immutable.
 type turnTable struct {
 	buckets  [steering.Buckets]struct{ others, earlier uint16 } // nodes that probe it
+	self     string
+	roster   *steering.Roster
 	ahead    time.Duration
 	verdicts *steering.Verdicts
 	hosts    map[netip.Addr][]netip.Addr // by each address of a node: all its addresses
@@ -26,7 +28,8 @@ type turnTable struct {
 
 // newTurnTable orders the nodes of each bucket by name. ahead is the cluster's time minus this host's.
 func newTurnTable(f *steering.Facts, roster *steering.Roster, ahead time.Duration) *turnTable {
-	t := &turnTable{ahead: ahead, verdicts: f.Before, hosts: map[netip.Addr][]netip.Addr{}}
+	t := &turnTable{self: f.Self.Name, roster: roster, ahead: ahead, verdicts: f.Before}
+	t.hosts = map[netip.Addr][]netip.Addr{}
 	for _, list := range f.Addresses {
 		for _, addr := range list {
 			t.hosts[addr] = list
@@ -52,8 +55,15 @@ func newTurnTable(f *steering.Facts, roster *steering.Roster, ahead time.Duratio
 
 // turnOf returns the turn of this node at a target. The addresses of one server take turns, too. t may be nil.
 func (t *turnTable) turnOf(target steering.Target) probe.Turn {
-	if t == nil || t.verdicts.OfService(target.ID) == nil { // each node has its own addresses of a host
+	switch {
+	case t == nil:
 		return probe.Turn{}
+	case target.Check == "" && int(target.Uplink) < len(t.verdicts.Uplinks):
+		return t.turnAmong(t.verdicts.Uplinks[target.Uplink].Votes, target.ID)
+	case t.verdicts.OfService(target.ID) == nil: // each node has its own addresses of a host
+		return probe.Turn{}
+	case !t.roster.InBulletins(target.ID):
+		return t.turnAmong(t.verdicts.OfService(target.ID).Votes, target.ID)
 	}
 
 	nodes, server := t.buckets[target.ID.Bucket()], t.sameServer(target)
@@ -62,6 +72,21 @@ func (t *turnTable) turnOf(target steering.Target) probe.Turn {
 		Of:    int(nodes.others+1) * len(server),
 		Ahead: t.ahead,
 	}
+}
+
+// turnAmong returns the turn of this node among those that vote on a target in their sheets.
+func (t *turnTable) turnAmong(votes []steering.Counted, id steering.TargetID) probe.Turn {
+	turn := probe.Turn{Of: 1, Ahead: t.ahead}
+	for _, c := range votes {
+		if !c.Fresh || c.Vote.Target != id || c.Observer == t.self {
+			continue
+		}
+		turn.Of++
+		if c.Observer < t.self {
+			turn.Index++
+		}
+	}
+	return turn
 }
 
 // sameServer returns a target, and those with the same check at the other addresses of its server.
@@ -158,9 +183,27 @@ func (p *prompter) followVotes(f *steering.Facts, t *turnTable, prompt promptFun
 		}
 	}
 
+	p.followUplinks(f, causes, prompt)
 	p.causes = causes
 	for node := range losing {
 		prompt.atHost(node, f)
+	}
+}
+
+// followUplinks prompts the targets of uplinks at which another node has found a new failure, and adds that to causes.
+func (p *prompter) followUplinks(f *steering.Facts, causes map[observedTarget]steering.Cause, prompt promptFunc) {
+	for i := range f.Before.Uplinks {
+		for _, c := range f.Before.Uplinks[i].Votes {
+			key, cause := observedTarget{c.Observer, c.Vote.Target}, causeToProbe(c.Vote)
+			if !c.Fresh || cause == 0 || c.Observer == f.Self.Name {
+				continue
+			}
+
+			causes[key] = cause
+			if p.causes[key] != cause {
+				prompt(c.Vote.Target, !cause.Silent())
+			}
+		}
 	}
 }
 

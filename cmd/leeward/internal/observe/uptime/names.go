@@ -130,7 +130,7 @@ func (t target) service() steering.Service {
 	if t.isUplink() {
 		return steering.Service{}
 	}
-	return t.reach.Services()[t.at]
+	return t.reach.ServiceOf(t.run())
 }
 
 func (t target) verdict(view *dnsserver.View) *steering.Verdict {

@@ -147,8 +147,12 @@ func (d *demands) guard(n *steering.Network) (services []steering.Service, u unc
 	}
 	u.refused = map[steering.Refusal][]string{}
 	for _, r := range refused {
+		isAskedFor := !r.IsServer()
 		r.Check = ""
-		services, u.refused[r.why] = append(services, r.Service), append(u.refused[r.why], inZone(r.Service, r.zone))
+		services = append(services, r.Service)
+		if isAskedFor {
+			u.refused[r.why] = append(u.refused[r.why], inZone(r.Service, r.zone))
+		}
 	}
 	return services, u
 }

@@ -1,0 +1,159 @@
+package steering
+
+import (
+	"slices"
+	"time"
+)
+
+// This file keeps steering from making an overload worse. Clients that leave a colo add to the load of the next one, so
+// its rules look at a whole colo, and at the others. They read the previous verdicts.
+
+// coloHealth sums up the verdicts of one check in a colo.
+type coloHealth struct {
+	well, troubled int  // how many are up, and how many are slow or fail in part
+	isChecked      bool // there is a verdict
+	isSteady       bool // one of them has kept its clients for some time
+}
+
+// checkedFamily is a check, and an address family in which it is made. The uplinks have the check "".
+type checkedFamily struct {
+	check  string
+	family family
+}
+
+// crowdLeavesIn is how long clients may still use another colo after their own has recovered.
+const crowdLeavesIn = time.Minute
+
+func (h *coloHealth) add(v *Verdict, at clock) {
+	if v == nil {
+		return
+	}
+
+	hasClientsBack := !v.Ramp.Active() && !at.isYounger(v.recovered, crowdLeavesIn)
+	h.isChecked = true
+	h.isSteady = h.isSteady || (v.Usable() && !v.overwhelmed && hasClientsBack)
+	switch {
+	case v.State == Up:
+		h.well++
+	case v.State == AtRisk, v.State == Down && v.onlyLate:
+		h.troubled++
+	}
+}
+
+// healthOfColos returns the health of each colo, by ColoIndex.
+func (in *input) healthOfColos(of checkedFamily) []coloHealth {
+	in.clock.mayChangeAnyTime()
+	if list, ok := in.coloHealth[of]; ok {
+		return list
+	}
+
+	n := in.network
+	list := make([]coloHealth, len(n.colos))
+	for u := 0; of.check == "" && u < len(n.uplinks); u++ {
+		list[n.coloOf[u]].add(in.Before.verdictOn(n, UplinkIndex(u)).forFamily(of.family), in.clock)
+	}
+	for _, s := range in.index.roster.inColos[of.check] {
+		if s.family() == of.family {
+			list[n.coloOf[s.Uplink]].add(in.Before.OfService(s.ID), in.clock)
+		}
+	}
+
+	in.coloHealth[of] = list
+	return list
+}
+
+// isMinority reports whether a troubled service has at least as many neighbours that are well as the colo has troubled
+// services of its check. These can then take its clients.
+func (d *damping) isMinority() bool {
+	if !d.isService() {
+		return false
+	}
+
+	t := d.targets[0].target
+	colo := d.healthOfColos(checkedFamily{t.Check, t.family()})[d.network.coloOf[d.uplink]]
+	var own coloHealth
+	own.add(d.Before.OfService(t.ID), d.clock)
+	return colo.troubled-own.troubled < colo.well-own.well
+}
+
+// otherColos counts the other colos that have kept their clients, and those that have not.
+func (d *damping) otherColos() (steady, unsteady int) {
+	t := d.targets[0].target
+	uplinks := d.healthOfColos(checkedFamily{"", t.family()})
+	services := uplinks
+	if d.isService() {
+		services = d.healthOfColos(checkedFamily{t.Check, t.family()})
+	}
+
+	for c := range uplinks {
+		switch {
+		case ColoIndex(c) == d.network.coloOf[d.uplink]:
+		case !uplinks[c].isSteady, services[c].isChecked && !services[c].isSteady:
+			unsteady++
+		default:
+			steady++
+		}
+	}
+	return steady, unsteady
+}
+
+// keepSlowColo lets a colo keep its clients while its pages are slow. They would only make the next colo slow, too.
+// Slow servers leave the answers only if as many others in their colo are well.
+//
+// Needed by: TestSlowColoKeepsItsClients
+func keepSlowColo(d *damping, v Verdict) Verdict {
+	if v.Measured == AtRisk && v.failure == gradeSlow {
+		v.Lossy = false
+		v.keepsClients = !d.isMinority()
+	}
+	return v
+}
+
+// keepOverwhelmedColo counts a colo as slow if its pages are overdue or come after 10 s, while it may have the clients
+// of another. Otherwise the crowd would topple one colo after the other.
+//
+// Needed by: TestOverloadIsNotPassedOn
+func keepOverwhelmedColo(d *damping, v Verdict) Verdict {
+	if v.Measured != Down || !v.onlyLate || d.isMinority() {
+		return v
+	}
+	if _, unsteady := d.otherColos(); unsteady == 0 {
+		return v
+	}
+
+	v.Measured, v.failure, v.confirmed = AtRisk, gradeSlow, nil
+	v.keepsClients, v.overwhelmed = true, true
+	v.Reason += "; it may have the clients of another colo, so they are not passed on"
+	return v
+}
+
+// leaveLossToUplink keeps lossy servers in the answers if most in their colo are, and the probes of their uplink fail
+// in part, too. The line is then the likely cause, and only the loss of the uplink may move the clients.
+//
+// Needed by: TestLossOfAllServersIsTheUplinks
+func leaveLossToUplink(d *damping, v Verdict) Verdict {
+	if !v.Lossy || !d.targets[0].target.IsServer() {
+		return v
+	}
+
+	d.clock.mayChangeAnyTime()
+	losesTries := func(t Target) bool {
+		return slices.ContainsFunc(d.Sheets, func(h Heard) bool { return d.isFresh(&h) && h.Losses.lossOf(t.ID).Again > 0 })
+	}
+	if slices.ContainsFunc(targetsOf(d.network, d.uplink), losesTries) && !d.isMinority() {
+		v.Lossy, v.keepsClients = false, true
+	}
+	return v
+}
+
+// hasSteadyColo accepts a first failure for the ramp only if another colo has had its clients all the time. After a
+// fault of all colos, a ramp would keep everybody on the first that has recovered.
+//
+// Needed by: TestNoRampAfterAllColosFailed
+func hasSteadyColo(d *damping, c Counted) bool {
+	if d.uplink == NoUplink || !c.Vote.Rose || c.Vote.Falls > 1 {
+		return true
+	}
+	steady, unsteady := d.otherColos()
+	return steady > 0 || unsteady == 0
+}

@@ -1,0 +1,191 @@
+package steering
+
+import (
+	"cmp"
+	"slices"
+
+	"leeward/internal/util"
+)
+
+// This file keeps the verdict on an uplink apart from those on its servers. A target in a probe list that is also a
+// server speaks for its uplink only while no other server there does better. See UplinkCheck.
+
+// withServerVotes returns the sheets with a copy of each vote on a target that is also a server.
+func (in *input) withServerVotes() []Heard {
+	probed := util.Filter(in.index.roster.servers, func(s *Service) bool { return s.probed })
+	if len(probed) == 0 {
+		return in.Sheets
+	}
+
+	return util.Map(in.Sheets, func(h Heard) Heard {
+		votes := slices.Clone(h.Sheet.Votes)
+		for _, s := range probed {
+			if vote, ok := findVote(h.Sheet.Votes, s.VotedAs()); ok {
+				votes = append(votes, vote.asServerVote(h.Losses.lossOf(vote.Target)))
+			}
+		}
+
+		slices.SortStableFunc(votes, byTarget)
+		h.Sheet = new(*h.Sheet)
+		h.Sheet.Votes = votes
+		return h
+	})
+}
+
+// serverLossyAt is the share of lost probes from which observers vote a service lossy.
+const serverLossyAt = 1.0 / 8
+
+// asServerVote turns a vote on an uplink's target into one on the server. Observers count the loss of such a target,
+// and vote on that of other servers. So the counts become a vote here, and all servers have the same measure.
+func (v Vote) asServerVote(loss Loss) Vote {
+	v.Target |= serviceBit
+	if v.State == VoteUp && loss.keepsFailing() {
+		v.State, v.Turning, v.Rose = VoteLossy, false, false
+		v.Cause, v.Status, v.Detail = CausePacketLoss, 0, probesFail
+	}
+	return v
+}
+
+// keepsFailing reports whether a target has recently lost many tries, with successes in between.
+func (l Loss) keepsFailing() bool { return l.Again > 1 && l.Recent.share() >= serverLossyAt }
+
+// serversFound returns what the votes say about the servers of each uplink.
+func (q *quorums) serversFound() map[UplinkIndex][]targetVerdict {
+	found := map[UplinkIndex][]targetVerdict{}
+	for i := range q.services {
+		if s := &q.services[i]; len(s.found) == 1 && s.found[0].target.IsServer() {
+			found[s.uplink] = append(found[s.uplink], s.found[0])
+		}
+	}
+	return found
+}
+
+// besideServers returns the quorum on an uplink without the failures of single servers.
+//
+//	a target of the uplink   another server or target of its family   the target
+//	is no server             any                                      counts
+//	is a server              does no better                           counts
+//	is a server              does better                              is replaced by the best of these
+func (q quorum) besideServers(servers []targetVerdict) quorum {
+	if len(servers) == 0 {
+		return q
+	}
+
+	all := q.found
+	q.found = nil
+	for _, t := range all {
+		isItself := func(s targetVerdict) bool { return s.target.ID == t.target.ID|serviceBit }
+		if !slices.ContainsFunc(servers, isItself) {
+			q.found = append(q.found, t)
+			continue
+		}
+
+		others := util.Filter(servers, func(s targetVerdict) bool {
+			return !isItself(s) && s.target.family() == t.target.family()
+		})
+		better := util.Filter(slices.Concat(all, others), t.isOutdoneBy)
+		if slices.ContainsFunc(others, targetVerdict.isClean) {
+			q.ownLoss = append(q.ownLoss, t.target.ID)
+		}
+		if len(better) == 0 {
+			q.found = append(q.found, t)
+			continue
+		}
+
+		best := slices.MinFunc(better, func(a, b targetVerdict) int { return cmp.Compare(a.state, b.state) })
+		best.target.ID &^= serviceBit
+		q.found = append(q.found, best)
+		q.replaced = append(q.replaced, t.target)
+	}
+	return q
+}
+
+// isOutdoneBy reports whether another target does better, also for an observer that finds this one failing. Otherwise
+// only nodes with a better path may have probed it.
+func (t *targetVerdict) isOutdoneBy(other targetVerdict) bool {
+	doesBetter := func(c Counted) bool { return c.Vote.State < voteOf(t.counted, c.Observer).Vote.State }
+	isComparable := other.target.family() == t.target.family()
+	return isComparable && other.state < t.state && slices.ContainsFunc(other.counted, doesBetter)
+}
+
+// isClean reports whether most observers have lost no probes to a target lately.
+func (t targetVerdict) isClean() bool {
+	steady := util.Count(t.counted, func(c Counted) bool { return c.Vote.isSteadyUp() })
+	return t.state == Up && 2*steady > len(t.counted)
+}
+
+// describeReplaced returns the end of an uplink's reason, with the servers that do not speak for it.
+func (q *quorum) describeReplaced() string {
+	if len(q.replaced) == 0 {
+		return ""
+	}
+	labels := util.Map(q.replaced, func(t Target) string { return t.Label() })
+	return "; " + util.FirstFew(labels, 3, " and ") + " left out: other servers there do better"
+}
+
+// isServersLoss reports whether the tries that a target loses say nothing about its uplink. A loss that has moved
+// clients goes on counting, because its other servers may seem clean for a moment.
+func (q *quorum) isServersLoss(id TargetID, wasLossy bool) bool {
+	isReplaced := slices.ContainsFunc(q.replaced, func(t Target) bool { return t.ID == id })
+	return isReplaced || (!wasLossy && slices.Contains(q.ownLoss, id))
+}
+
+// soleServer returns a service for a drain of an address that needs none otherwise, see Run.Server.
+func (v *Verdicts) soleServer(p Place) (_ *Service, ok bool) {
+	addr, ok := p.Address()
+	if !ok || v.index.roster == nil || !v.network.Probes(addr) {
+		return nil, false
+	}
+
+	s := v.network.server(v.network.UplinkOf(addr), addr)
+	s.Check = ""
+	return &s, v.index.roster.find(s.ID) == nil
+}
+
+// drainSoleServers applies the drains of addresses that have no service.
+func (v *Verdicts) drainSoleServers(in *input) {
+	var added []ServiceVerdict
+	for _, o := range in.drainedAddresses() {
+		if s, ok := v.soleServer(o.Place); ok {
+			verdict := ServiceVerdict{Service: *s, Verdict: Verdict{Reason: notChecked}}
+			verdict.drainBy(o)
+			verdict.noteTimes(in.Before.OfService(s.ID), in.Now)
+			added = append(added, verdict)
+		}
+	}
+	v.addServices(added)
+}
+
+// uplinksWithout returns the uplinks that would be down without some servers: all that answer there are among them.
+func (v *Verdicts) uplinksWithout(lost []Place) (list []UplinkIndex) {
+	n := v.network
+	isLost := func(t Target) bool { return slices.Contains(lost, PlaceOfAddress(t.Addr)) }
+	for _, t := range util.Filter(n.targets, isLost) {
+		isOther := func(other Target) bool { return !isLost(other) && !v.IsDown(n, other.ID) }
+		answers := func(s *Service) bool {
+			state := v.OfService(s.ID)
+			return s.Uplink == t.Uplink && !isLost(s.Target) && state != nil && state.Measured.answers()
+		}
+
+		hasServer := v.index.roster != nil && slices.ContainsFunc(v.index.roster.servers, answers)
+		if !hasServer && !slices.ContainsFunc(targetsOf(n, t.Uplink), isOther) {
+			list = util.AppendNew(list, t.Uplink)
+		}
+	}
+	return list
+}
+
+// answers reports whether probes show that a target answers.
+func (s State) answers() bool { return s == Up || s == AtRisk }
+
+// HasPassed reports whether a server has ever passed the check of this node.
+func (v *Verdicts) HasPassed(id TargetID) bool {
+	verdict := v.OfService(id)
+	return verdict != nil && verdict.passedHere
+}
+
+// IsUnwatched reports whether a service is a server that has passed the check of no node. It stays in the answers.
+func (v *Verdicts) IsUnwatched(id TargetID) bool {
+	s := v.listed(id)
+	return s != nil && s.IsServer() && !s.probed && s.Measured == Unknown
+}

@@ -1,0 +1,68 @@
+package steering
+
+import (
+	"net/netip"
+	"slices"
+
+	"leeward/internal/util"
+)
+
+// Whether clients reach a colo is a question about an uplink, and whether a server works is one about an address. If a
+// name has an address from a probe list, its addresses in colos are servers, and all get the check of the uplinks.
+
+// UplinkCheck is the Check of a service that is a server. No named check can have this name.
+//
+// A firewall may hide a server from the probes. So a node votes on it only after it has passed that node's check.
+const UplinkCheck = "uplink check"
+
+// IsServer reports whether a service has the check of the uplinks.
+func (t *Target) IsServer() bool { return t.Check == UplinkCheck }
+
+// server returns the service for an address in an uplink. If the uplink probes the address, the ID is that of the
+// target with serviceBit, and the votes on the target count for the service.
+func (n *Network) server(u UplinkIndex, addr netip.Addr) Service {
+	id := n.newTargetID(u, addr, n.check)
+	_, probed := n.byID[id]
+	return Service{Target: Target{ID: serviceBit | id, Uplink: u, Addr: addr, Check: UplinkCheck}, probed: probed}
+}
+
+// VotedAs returns the ID under which nodes vote on a service. For a server in a probe list, that is not its own.
+func (s *Service) VotedAs() TargetID {
+	if s.probed {
+		return s.ID &^ serviceBit
+	}
+	return s.ID
+}
+
+// probesAny reports whether an uplink has one of the addresses in its probe list. n may be nil.
+func (n *Network) probesAny(addrs []netip.Addr) bool {
+	return n != nil && len(n.targets) > 0 && slices.ContainsFunc(addrs, n.Probes)
+}
+
+// Probes reports whether an address is in the probe list of the uplink that it belongs to.
+func (n *Network) Probes(addr netip.Addr) bool {
+	u := n.UplinkOf(addr)
+	return u != NoUplink && slices.Contains(n.uplinks[u].Probe, addr)
+}
+
+// isSoleTarget reports whether an address is all that its uplink has in one family, both in the probe list and among
+// the addresses of a name. The verdict on the uplink is then that on the server.
+func (n *Network) isSoleTarget(addr netip.Addr, ofName []netip.Addr) bool {
+	u := n.UplinkOf(addr)
+	isBeside := func(other netip.Addr) bool {
+		return other != addr && familyOf(other) == familyOf(addr) && n.UplinkOf(other) == u
+	}
+	if !n.Probes(addr) || slices.ContainsFunc(ofName, isBeside) {
+		return false
+	}
+	return util.Count(n.uplinks[u].Probe, func(p netip.Addr) bool { return familyOf(p) == familyOf(addr) }) == 1
+}
+
+// namedCheck returns a check from the configuration by its name.
+func (n *Network) namedCheck(name string) (c Check, ok bool) {
+	if name == UplinkCheck {
+		return n.check, true
+	}
+	c, ok = n.checks[name]
+	return c, ok
+}
