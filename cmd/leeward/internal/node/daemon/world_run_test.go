@@ -405,7 +405,7 @@ func (w *world) start(host string, wiped bool) {
 
 	load := func() (*config.Config, error) {
 		file := filepath.Join(w.dir, host, "leeward.yaml")
-		o := config.Options{File: file, Addresses: w.addrs(host), Version: "0.6.0"}
+		o := config.Options{File: file, Addresses: w.addrs(host), Version: "0.7.0"}
 		if w.hasColos() {
 			o.Environ = []string{"LEEWARD_NODE_COLO=" + host}
 		}
@@ -421,7 +421,7 @@ func (w *world) start(host string, wiped bool) {
 	log := slog.New(slog.NewTextHandler(nodeLog{w, host}, &slog.HandlerOptions{ReplaceAttr: brief}))
 	skew := w.skewOf(host)
 	s := New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: load}},
-		Version: "0.6.0", Logger: log,
+		Version: "0.7.0", Logger: log,
 		Now: func() time.Time { return time.Now().Add(skew) }, Judge: w.judge})
 	n.daemon, n.process = s, &process{w.network, host, make(chan struct{}), s}
 
