@@ -254,10 +254,10 @@ func TestCount(t *testing.T) {
 	}
 }
 
-// twoEach returns two addresses in each uplink.
+// twoEach returns two addresses in each uplink. Neither is probed, so they form one run.
 func twoEach(n *Network) (list []netip.Addr) {
 	for _, u := range n.uplinks {
-		a := u.Prefixes[0].Addr()
+		a := u.Probe[0]
 		list = append(list, a.Next(), a.Next().Next())
 	}
 	return list

@@ -40,6 +40,8 @@ func (h *coloHealth) add(v *Verdict, at clock) {
 	}
 }
 
+func (h *coloHealth) hasLostClients() bool { return h.isChecked && !h.isSteady }
+
 // healthOfColos returns the health of each colo, by ColoIndex.
 func (in *input) healthOfColos(of checkedFamily) []coloHealth {
 	in.clock.mayChangeAnyTime()
@@ -88,7 +90,7 @@ func (d *damping) otherColos() (steady, unsteady int) {
 	for c := range uplinks {
 		switch {
 		case ColoIndex(c) == d.network.coloOf[d.uplink]:
-		case !uplinks[c].isSteady, services[c].isChecked && !services[c].isSteady:
+		case uplinks[c].hasLostClients(), services[c].hasLostClients():
 			unsteady++
 		default:
 			steady++

@@ -51,6 +51,7 @@ func startWebServer(t *testing.T, names int, settings string, delay time.Duratio
 	list := services(names, "")
 	for i := range list {
 		list[i].Addr, list[i].Check = list[0].Addr, fmt.Sprintf("http://app%d.example.com/%s", i, settings)
+		list[i].Uplink = steering.NoUplink
 	}
 	s := &webServer{Prober: fakeProber(Options{}, nil), targets: list, status: http.StatusOK, delay: delay}
 	s.Assign(withURLs(list))

@@ -59,6 +59,7 @@ type watch struct {
 	localFaults      int       // consecutive probes that failed because of this node
 	realStatus       uint16    // of the last failure that fast rechecks cannot have caused
 	asked            int8      // rechecks that failing targets have asked for, see probeOtherHosts
+	misses           int8      // probes that have failed while it was unproven, up to missesOfHidden
 	answered         bool      // the target has answered at least once
 	behindNAT        bool      // the address is this host's public address, behind NAT
 	unprobed         bool      // counted in Strain.Unprobed
@@ -71,11 +72,9 @@ type watch struct {
 	queued     bool // it has connected, and has had to wait for other checks; guarded by the Prober's lock
 	voted      bool
 	redirected atomic.Bool // its last HTTP response was a redirect, and passed
+	unproven   atomic.Bool // it is a server that has never passed, so a firewall may be in the way
 	vote       steering.Vote
 	took       atomic.Int64 // see Prober.ProbeTime
-
-	unproven atomic.Bool // it is a server that has never passed, so a firewall may be in the way
-	misses   int         // probes that have failed while it was unproven
 
 	validity atomic.Pointer[validity] // of the last certificate that the target has shown
 }
@@ -392,7 +391,7 @@ func (w *watch) prove(r result, a reply) result {
 	switch {
 	case r.outcome == void:
 	case r.outcome == failed:
-		w.misses++
+		w.misses = min(w.misses+1, missesOfHidden)
 		r.outcome = void
 	case !a.onlyConnected:
 		w.unproven.Store(false)
@@ -408,7 +407,7 @@ const (
 
 // interval returns the time between two regular probes.
 func (w *watch) interval() time.Duration {
-	if w.unproven.Load() && w.misses >= missesOfHidden {
+	if w.unproven.Load() && w.misses == missesOfHidden {
 		return hiddenStretch * w.check.Interval
 	}
 	return w.check.Interval

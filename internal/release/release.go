@@ -37,6 +37,8 @@ const (
 	Drills       = 6 // "`leeward drill`"; disguise: notification.Sender.skipDrills
 	PageSettings = 6 // "`timeout=` or `redirects=`"
 	Sync         = 6 // "`leeward sync`"
+
+	ColoServers = 7 // "judges only whole uplinks"
 )
 
 // Lacks reports whether a version, such as "0.3.1", lacks a feature. An unknown version lacks none.

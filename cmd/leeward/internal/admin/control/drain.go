@@ -321,9 +321,20 @@ func (c *Control) parseTarget(target string) (place steering.Place, warnings []s
 		if m.State != cluster.Left && release.Lacks(m.Version, release.Addresses) {
 			warnings = append(warnings, fmt.Sprintf("%s stays in the answers of node %s until you upgrade it: release %s cannot drain addresses or hosts",
 				label, m.Name, m.Version))
+		} else if m.State != cluster.Left && release.Lacks(m.Version, release.ColoServers) && c.isServer(place) {
+			warnings = append(warnings, fmt.Sprintf("%s stays in the answers of node %s for names without a check= "+
+				"until you upgrade it: release %s judges only whole uplinks", label, m.Name, m.Version))
 		}
 	}
 	return place, warnings, err
+}
+
+// isServer reports whether a place is an address that has the check of the uplinks.
+func (c *Control) isServer(place steering.Place) bool {
+	view := c.Server.View()
+	addr, ok := place.Address()
+	isServer := func(s *steering.Service) bool { return s.IsServer() }
+	return ok && (view.Network.Probes(addr) || slices.ContainsFunc(view.Verdicts.ServicesAt(place), isServer))
 }
 
 // warnIfLast returns a warning if one more drain would leave no working colo, or a name no healthy address; otherwise "".

@@ -1,0 +1,73 @@
+package steering
+
+import (
+	"testing"
+	"time"
+)
+
+// eachCheck runs a test with the check of the uplinks, and with a URL. Pre-emption must make no difference.
+func eachCheck(t *testing.T, test func(*farm)) {
+	for _, policy := range []string{"", "check=http://"} {
+		for _, preempt := range []bool{false, true} {
+			t.Run(policy, func(t *testing.T) {
+				f := newFarm(t).add("www", threeInA, policy)
+				f.preempt = preempt
+				test(f.run(2))
+			})
+		}
+	}
+}
+
+func TestSlowColoKeepsItsClients(t *testing.T) {
+	eachCheck(t, func(f *farm) {
+		f.set(slowPages, "10.0.0.3").run(3).gives("www", "10.0.0.1 10.0.0.2")
+		f.set(slowPages, "10.0.0.2").run(3).gives("www", "10.0.0.1 10.0.0.2 10.0.0.3")
+		f.set(slowPages, "10.0.0.1").run(3).gives("www", "10.0.0.1 10.0.0.2 10.0.0.3").gives("apex", "10.0.0.1")
+		if uplink := f.v.Uplinks[0]; !uplink.Slow() || uplink.State != AtRisk {
+			f.Errorf("the uplink is %s: %s", uplink.State, uplink.Reason)
+		}
+	})
+}
+
+func TestColoThatFailsItsVisitorsIsLeft(t *testing.T) {
+	eachCheck(t, func(f *farm) {
+		f.set(latePages, "10.0.0.1", "10.0.0.2", "10.0.0.3").run(3).gives("www", "10.1.0.1")
+	})
+}
+
+func TestOverloadIsNotPassedOn(t *testing.T) {
+	eachCheck(t, func(f *farm) {
+		f.set(silent, "10.0.0.1", "10.0.0.2", "10.0.0.3").run(3).gives("www", "10.1.0.1")
+		f.set(latePages, "10.1.0.1").run(3).gives("www", "10.1.0.1")
+
+		// No page at all is a failure of its own.
+		f.set(silent, "10.1.0.1").run(3).gives("www", "10.2.0.1")
+	})
+}
+
+func TestWrittenLimitForSlowAnswersKeepsItsEffect(t *testing.T) {
+	f := newFarm(t)
+	f.n.check.Slow = 200 * time.Millisecond
+	f.set(Vote{State: VoteLossy, Detail: "slow: over 200ms"}, "10.0.0.1").run(3).gives("apex", "10.0.0.1")
+
+	f.preempt = true
+	f.gives("apex", "10.1.0.1")
+}
+
+func TestNoRampAfterAllColosFailed(t *testing.T) {
+	recovers := func(f *farm, addrs ...string) *farm {
+		return f.set(Vote{Rose: true, Falls: 1, Since: f.now}, addrs...).run(3)
+	}
+	colo := []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}
+
+	eachCheck(t, func(f *farm) {
+		f.run(10).set(silent, colo...).run(30)
+		recovers(f, colo...).gives("www", "10.1.0.1")
+	})
+	eachCheck(t, func(f *farm) {
+		failing := Vote{State: VoteDown, Detail: "status 500"}
+		f.run(10).set(failing, colo...).set(failing, "10.1.0.1", "10.2.0.1", "10.3.0.1").run(30)
+		recovers(f, "10.1.0.1").gives("www", "10.1.0.1")
+		recovers(f, colo...).gives("www", "10.0.0.1 10.0.0.2 10.0.0.3")
+	})
+}

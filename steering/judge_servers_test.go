@@ -1,0 +1,266 @@
+package steering
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"leeward/internal/util"
+)
+
+// farm is a network of four colos with some names. Each colo probes its host 1, and has a node.
+type farm struct {
+	*testing.T
+	n        *Network
+	names    map[string]farmName
+	services []Service
+	now      time.Time
+	v        *Verdicts
+
+	preempt   bool
+	overrides []Override
+	votes     map[string]Vote // by address, or by "observer address"; all others are up
+	losses    map[string]Loss // by address
+}
+
+type farmName struct {
+	addrs []netip.Addr // in the order of the runs
+	reach *Reach
+}
+
+// Colo a has three servers of www, and one of the apex. All other colos have one of each.
+const (
+	otherColos = " 10.1.0.1 10.2.0.1 10.3.0.1"
+	threeInA   = "10.0.0.1 10.0.0.2 10.0.0.3" + otherColos
+)
+
+var (
+	silent     = Vote{State: VoteDown, Detail: "timeout"}
+	slowPages  = Vote{State: VoteLossy, Detail: "slow: over 2s"}
+	latePages  = Vote{State: VoteDown, Detail: "slow: over 10s"}
+	lossyVote  = Vote{State: VoteLossy, Detail: "timeout"}
+	notProbing = Vote{State: NoVote}
+)
+
+func newFarm(t *testing.T) *farm {
+	check := testCheck
+	check.Type = CheckHTTP
+	n, err := NewNetwork(network(t, "a: north", "b: east", "c: south", "d: west").colos, check)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	f := &farm{T: t, n: n, now: testNow, names: map[string]farmName{}, votes: map[string]Vote{}, losses: map[string]Loss{}}
+	f.add("apex", "10.0.0.1"+otherColos, "")
+	return f
+}
+
+func (f *farm) add(name, list, policy string) *farm {
+	var p *Policy
+	if policy != "" {
+		var err error
+		if p, err = ParsePolicy("v=steer1; "+policy, f.n); err != nil {
+			f.Fatal(err)
+		}
+	}
+
+	written := addrs(strings.Fields(list)...)
+	order, reach := f.n.ReachOf(name+".example.com", written, p)
+	f.names[name] = farmName{util.Map(order, func(i int) netip.Addr { return written[i] }), reach}
+	f.services, _ = Services(slices.Concat(f.services, reach.Services()))
+	return f
+}
+
+func (f *farm) set(vote Vote, addresses ...string) *farm {
+	for _, addr := range addresses {
+		f.votes[addr] = vote
+	}
+	return f
+}
+
+func (f *farm) sheetOf(colo string) Heard {
+	targets := slices.Clone(f.n.targets)
+	for _, s := range f.services {
+		if s.Check != "" && !s.probed {
+			targets = append(targets, s.Target)
+		}
+	}
+
+	h := Heard{Sheet: &Sheet{Observer: "ns-" + colo, Colo: colo}, Losses: &Losses{}, Bulletin: &Bulletin{}}
+	slices.SortFunc(targets, func(a, b Target) int { return byTarget(Vote{Target: a.ID}, Vote{Target: b.ID}) })
+	for _, t := range targets {
+		vote, ok := f.votes[h.Sheet.Observer+" "+t.Label()]
+		if !ok {
+			vote = f.votes[t.Label()]
+		}
+		if vote.Target = t.ID; vote.State != NoVote {
+			h.Sheet.Votes = append(h.Sheet.Votes, vote)
+		}
+		if loss, ok := f.losses[t.Label()]; ok && t.Check == "" {
+			loss.Target = t.ID
+			h.Losses.Targets = append(h.Losses.Targets, loss)
+		}
+	}
+	h.Losses.Lossy = f.v.FindsLossy()
+	return h
+}
+
+// run judges once a second.
+func (f *farm) run(seconds int) *farm {
+	for range seconds {
+		f.now = f.now.Add(time.Second)
+		f.v = Judge(f.n, Facts{
+			Sheets:    util.Map(f.n.colos, func(c Colo) Heard { return f.sheetOf(c.Name) }),
+			Self:      Member{"ns-b", "b"},
+			Services:  f.services,
+			Overrides: f.overrides,
+			Before:    f.v,
+			Stale:     2500 * time.Millisecond,
+			Ramp:      time.Minute,
+			Now:       f.now,
+		})
+	}
+	return f
+}
+
+// gives checks the answer for the last slice of the clients near colo a.
+func (f *farm) gives(name, want string) *farm {
+	f.Helper()
+	client := Client{Region: inOrder(f.n)}
+	for client.Key.Slice() != Slices-1 {
+		client.Key += 0x9e3779b97f4a7c15
+	}
+
+	var given []string
+	of := f.names[name]
+	choice := of.reach.Choose(client, f.v, f.preempt)
+	for run := range of.reach.Given(&choice, f.v) {
+		given = append(given, util.Map(of.addrs[run.From:run.To], netip.Addr.String)...)
+	}
+	if got := strings.Join(given, " "); got != want {
+		f.Errorf("%s has %s, want %s; votes %v; uplink: %s", name, got, want, f.votes, f.v.Uplinks[0].Reason)
+	}
+	return f
+}
+
+func (f *farm) uplinkIs(want State) *farm {
+	f.Helper()
+	if got := f.v.Uplinks[0]; got.State != want {
+		f.Errorf("the uplink is %s, want %s: %s; votes %v", got.State, want, got.Reason, f.votes)
+	}
+	return f
+}
+
+func TestDeadServerLeavesTheAnswers(t *testing.T) {
+	for _, row := range []struct {
+		dead, www, apex string
+		uplink          State
+	}{
+		{"", "10.0.0.1 10.0.0.2 10.0.0.3", "10.0.0.1", Up},
+		{"10.0.0.3", "10.0.0.1 10.0.0.2", "10.0.0.1", Up},
+		{"10.0.0.1", "10.0.0.2 10.0.0.3", "10.1.0.1", Up},
+		{"10.0.0.1 10.0.0.2", "10.0.0.3", "10.1.0.1", Up},
+		{"10.0.0.1 10.0.0.2 10.0.0.3", "10.1.0.1", "10.1.0.1", Down},
+	} {
+		for _, policy := range []string{"", "policy=failover; order=a,b", "min=1; unchecked=10.3.0.1"} {
+			t.Run(fmt.Sprint(row.dead, " ", policy), func(t *testing.T) {
+				f := newFarm(t).add("www", threeInA, policy).add("single", "10.0.0.1"+otherColos, policy).run(2)
+				f.set(silent, strings.Fields(row.dead)...).run(1)
+				f.gives("www", row.www).gives("apex", row.apex).gives("single", row.apex).uplinkIs(row.uplink)
+			})
+		}
+	}
+}
+
+func TestNamesWithoutProbedAddressGetNoCheck(t *testing.T) {
+	f := newFarm(t).add("mail", "10.0.0.25 10.0.0.26 10.1.0.25", "")
+	if len(f.services) > 0 {
+		t.Errorf("services: %v", f.services)
+	}
+}
+
+func TestHealthPageSpeaksForItsUplink(t *testing.T) {
+	f := newFarm(t).add("www", "10.0.0.2 10.0.0.3"+otherColos, "").run(2)
+	f.set(silent, "10.0.0.2").run(1).gives("www", "10.0.0.3").uplinkIs(Up)
+	f.set(silent, "10.0.0.1").run(1).gives("www", "10.1.0.1").uplinkIs(Down)
+}
+
+func TestServerWithoutVotesIsServed(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "").set(notProbing, "10.0.0.2", "10.0.0.3").run(30)
+	f.gives("www", "10.0.0.1 10.0.0.2 10.0.0.3")
+
+	hidden := f.n.server(0, netip.MustParseAddr("10.0.0.2")).ID
+	if count, _ := f.v.Unprobed(f.now); count > 0 || !f.v.IsUnwatched(hidden) || f.v.HasPassed(hidden) {
+		t.Errorf("%d unprobed, unwatched %t, passed %t", count, f.v.IsUnwatched(hidden), f.v.HasPassed(hidden))
+	}
+
+	// It is no proof that the uplink works.
+	f.set(silent, "10.0.0.1").run(1).gives("www", "10.1.0.1").uplinkIs(Down)
+}
+
+// A firewall may admit only the node in the server's own colo, or one with a better path.
+func TestOnlyTheSameObserverShowsThatTheUplinkWorks(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "").set(notProbing, "10.0.0.2", "10.0.0.3")
+	f.set(Vote{}, "ns-a 10.0.0.1", "ns-a 10.0.0.2").run(2)
+	f.set(silent, "10.0.0.1").run(1).gives("www", "10.1.0.1").uplinkIs(Down)
+}
+
+func TestPassedServersAreRemembered(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "").set(notProbing, "ns-b 10.0.0.3").run(2)
+	recalled := Recall(f.n, f.services, f.v.Remember())
+	for addr, want := range map[string]bool{"10.0.0.2": true, "10.0.0.3": false} {
+		if got := recalled.HasPassed(f.n.server(0, netip.MustParseAddr(addr)).ID); got != want {
+			t.Errorf("%s has passed: %t", addr, got)
+		}
+	}
+}
+
+func TestDrainOfOneServer(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "")
+	f.overrides = []Override{drain("address:10.0.0.1"), drain("address:10.1.0.1")}
+	f.run(2).gives("www", "10.0.0.2 10.0.0.3").gives("apex", "10.2.0.1").uplinkIs(Up)
+
+	f.overrides = nil
+	f.run(1).gives("www", "10.0.0.1 10.0.0.2 10.0.0.3").gives("apex", "10.0.0.1")
+}
+
+func TestWhatIfServersFail(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "").run(2)
+	calm := f.v
+
+	f.v = calm.SupposePlaces([]Place{"address:10.0.0.1", "address:10.1.0.1"}, nil)
+	f.gives("www", "10.0.0.2 10.0.0.3").gives("apex", "10.2.0.1").uplinkIs(Up)
+	if state := f.v.Uplinks[1].State; state != Down {
+		t.Errorf("the uplink of a colo's only server is %s", state)
+	}
+
+	f.v = calm.SupposePlaces([]Place{"address:10.0.0.1", "address:10.0.0.2", "address:10.0.0.3"}, nil)
+	f.gives("www", "10.1.0.1").uplinkIs(Down)
+}
+
+func losesTries(percent uint16) Loss {
+	return Loss{Recent: Tries{percent * 40 / 100, 40}, Minute: Tries{percent * 2, 200}, Again: 4}
+}
+
+func TestLossOfOneServerIsNotTheUplinks(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "").run(2)
+	f.losses["10.0.0.1"] = losesTries(25)
+	f.run(10).gives("www", "10.0.0.2 10.0.0.3").uplinkIs(Up)
+}
+
+func TestLossOfAllServersIsTheUplinks(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "").run(2)
+	f.losses["10.0.0.1"] = losesTries(15)
+	f.set(lossyVote, "10.0.0.2", "10.0.0.3").run(10).gives("www", "10.0.0.1 10.0.0.2 10.0.0.3")
+
+	f.losses["10.0.0.1"] = losesTries(25)
+	f.run(10).gives("www", "10.1.0.1")
+}
+
+func TestLossBesideADeadTargetMovesClients(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "").run(2)
+	f.set(silent, "10.0.0.1").set(lossyVote, "10.0.0.2", "10.0.0.3").run(10).gives("www", "10.1.0.1")
+}
