@@ -28,7 +28,7 @@ type Facts struct {
 
 	Strays func(origin, name zones.Name) Stray // nil: all names lead here, as far as is known
 
-	OfCustomer func(zones.Name) bool // whether a name is in a customer's zone; only for Own and OfCustomer
+	OfCustomer func(zones.Name) bool // whether a name is in a customer's zone; Own and OfCustomer need it
 
 	Drains []steering.Override // only for the end and the reason of maintenance; nil: the text omits them
 	Now    time.Time
@@ -68,6 +68,7 @@ type target struct {
 }
 
 func (t target) drained() bool { return t.verdict.State == steering.Drained }
+func (t target) usable() bool  { return t.verdict.Usable() }
 func (t target) passes() bool  { return t.works() && t.verdict.Measured != steering.Unknown }
 func (t target) failed() bool  { return !t.healthy() && !t.drained() }
 
@@ -98,14 +99,14 @@ func (t target) outOfSight() bool {
 	return t.hidden() && !t.vouchedFor() && commonFailure(t.verdict).Cause != steering.CauseOverdue
 }
 
-// Of decides the level of each steered name. It adds the zones and ALIAS records that answer SERVFAIL.
+// Of decides the level of each site. It adds the zones and ALIAS records that answer SERVFAIL.
 func Of(f Facts) *Report {
 	r := newReport(f)
 	if f.View == nil {
 		return r
 	}
 
-	for g := range f.Groups {
+	for g := range f.Sites() {
 		switch {
 		case !r.sees(g.Origin):
 		case f.Strays == nil:
@@ -228,7 +229,7 @@ func (r *Report) addUnanswered() {
 //	clients get nothing that is known to work, but a target that may (mayWork)       moved
 //	clients of IPv4 (or of IPv6, if the name has only that) get nothing that works   down
 //	they get the fallback, or failed targets too                                     moved
-//	a target has failed that has clients in calm times, unless it keeps them         moved
+//	a target has failed that has clients in calm times, unless they stay             moved
 //	another target has failed, or this node reaches none                             at-risk
 //	a target is drained                                                              maintenance
 //	otherwise                                                                        ok
@@ -261,7 +262,7 @@ func (r *Report) decide(names dnsserver.NameGroup, depth int) group {
 		}
 	}
 
-	moves := func(t target) bool { return t.failed() && !t.reach.Waits(t.run) && !r.keepsClients(t) }
+	moves := func(t target) bool { return t.failed() && !t.reach.Waits(t.run) && !r.clientsStay(t) }
 	switch {
 	case !slices.ContainsFunc(given, target.works) && r.mayWork(main, given):
 		g.level, g.state = api.EffectMoved, mayBeDown
@@ -306,10 +307,25 @@ func (r *Report) mayWork(reach *steering.Reach, given []target) bool {
 	return slices.ContainsFunc(given, mayServe) && util.Count(all, target.outOfSight) < len(all)
 }
 
-// keepsClients reports whether a strained target is still in the answers, because no other is better.
+// clientsStay reports whether the clients of a failed target keep it, or at least its colo.
+func (r *Report) clientsStay(t target) bool { return r.keepsClients(t) || r.hasNeighbour(t) }
+
+// hasNeighbour reports whether only a server has failed, and other servers of its colo take its clients.
+func (r *Report) hasNeighbour(t target) bool {
+	v := r.facts.View.Verdicts
+	uplink := v.On(t.reach, steering.Run{Uplink: t.run.Uplink})
+	isServer := !t.reach.ByAddress() && !t.left && !t.avoided && uplink.Usable()
+	return isServer && t.reach.RowOf(t.run.Colo, v) == steering.RowHealthy && !t.reach.Lossy(t.run.Colo, v)
+}
+
+// keepsClients reports whether a strained target is still in the answers: it is usable, or no other is better.
+// Among colos, the answer to one client does not show that, because others get a nearer colo.
 func (r *Report) keepsClients(t target) bool {
 	if !t.strained() {
 		return false
+	}
+	if t.usable() || !t.reach.ByAddress() && !slices.ContainsFunc(r.targets(t.reach), target.healthy) {
+		return true
 	}
 	_, given := r.answer(t.reach)
 	return slices.ContainsFunc(given, func(other target) bool { return other.run == t.run })

@@ -37,12 +37,13 @@ func network() *steering.Network {
 	colo := func(name string, lon float64, uplinks ...steering.Uplink) steering.Colo {
 		return steering.Colo{Name: name, Location: steering.Location{Lat: 40, Lon: lon}, Uplinks: uplinks}
 	}
-	return must(steering.NewNetwork([]steering.Colo{
+	n := must(steering.NewNetwork([]steering.Colo{
 		colo("ams", 5, uplink("northway", 1)),
 		colo("lhr", 0, uplink("northway", 2)),
 		colo("iad", -77, uplink("eastlink", 3)),
 		colo("nrt", 140, uplink("eastlink", 4), uplink("seacable", 5)),
 	}, steering.Check{Type: steering.CheckTCP, Port: 443}))
+	return must(n.WithChecks(map[string]steering.Check{"web": {Type: steering.CheckTCP, Port: 80}}))
 }
 
 // factsOf returns the facts for a zone. Each event is "TARGET=what probes say", or "TARGET=" and one of drained, left,
@@ -127,6 +128,8 @@ func TestFirstLine(t *testing.T) {
 		steered("www", check+"policy=failover; hosts=a.example.net,b.example.net")
 	colos := "www A 10.1.0.80\nwww A 10.2.0.80\nwww A 10.3.0.80\n"
 	ordered := steered("www", "policy=failover; order=ams,iad", "10.1.0.80", "10.3.0.80")
+	servers := steered("www", "check=web", "10.1.0.80", "10.1.0.81", "10.3.0.80")
+	inNrt := func(name string) string { return name + " A 10.4.0.53\n" + name + " A 10.5.0.53\n" }
 	var many string
 	for i := range 400 {
 		many += steered(fmt.Sprintf("n%03d", i), failover, a, b)
@@ -134,6 +137,7 @@ func TestFirstLine(t *testing.T) {
 
 	const slow = "=slow: over 2s"
 	const ams, lhr, iad = "ams/northway=timeout", "lhr/northway=timeout", "iad/eastlink=timeout"
+	const nrt = "nrt/eastlink=timeout;nrt/seacable=timeout"
 	for _, row := range []struct{ records, events, level, text string }{
 		// Addresses.
 		{two, "", "ok", "www is up"},
@@ -221,6 +225,22 @@ func TestFirstLine(t *testing.T) {
 		{ordered, "colo:ams=drained", "maintenance", "www is on iad until 04:00 UTC: new disk"},
 		{"www A 10.4.0.80\nwww A 10.5.0.80\n", "nrt/seacable=timeout", "moved",
 			"www is up, now on nrt. uplink nrt/seacable does not answer"},
+
+		// Servers in colos.
+		{servers, "10.1.0.81=timeout", "at-risk", "www is up, but has lost a server: 10.1.0.81 does not answer"},
+		{servers, "10.3.0.80=timeout", "moved", "www is up, now on ams. 10.3.0.80 does not answer"},
+		{servers, "10.1.0.80=timeout;10.1.0.81=timeout", "moved",
+			"www is up, now on iad. 10.1.0.80 does not answer, 10.1.0.81 does not answer"},
+		{servers, ams + ";10.1.0.81=timeout", "moved", "www is up, now on iad. colo ams does not answer"},
+		{servers, "10.1.0.80" + slow + ";10.1.0.81" + slow + ";10.3.0.80" + slow, "at-risk",
+			"www is up, but slow, on ams: 10.1.0.80 is slow, 10.1.0.81 is slow, and 1 more"},
+
+		// Name servers.
+		{colos + "@ NS ns\n" + inNrt("ns"), "", "ok", "www is up"},
+		{colos + "@ NS NS\n" + inNrt("ns"), nrt, "ok", "www is up"},
+		{"@ NS ns\n" + inNrt("ns") + inNrt("www"), nrt, "down", "DOWN: www has no working server"},
+		{"@ NS ns\n" + steered("ns", check+"policy=all", a), aRefuses, "down", "DOWN: ns has no working server"},
+		{"@ NS @\n" + inNrt("@"), nrt, "down", "DOWN: example.com has no working server"},
 
 		// Upstreams.
 		{"www A 10.1.0.80\nwww A 10.2.0.80\n", ams + ";" + lhr, "down", "DOWN: www has no working server"},
@@ -478,6 +498,29 @@ func TestEveryOutageHasOneLevel(t *testing.T) {
 					}
 				}
 			}
+		}
+	}
+}
+
+// A slow colo is at risk, and keeps its clients.
+func TestSlowColos(t *testing.T) {
+	slow := factsOf(t, steered("www", check, a), a+"=slow: over 2s").View.Verdicts.Services[0].Verdict
+	slow.State, slow.Measured, slow.Lossy = steering.AtRisk, steering.AtRisk, false
+
+	const isSlow = "at-risk: www.example.com is up, but slow, on "
+	for want, uplinks := range map[string][]int{
+		isSlow + "ams: colo ams is slow":                        {0},
+		isSlow + "iad: colo iad is slow":                        {2},
+		isSlow + "ams, iad: colo ams is slow, colo iad is slow": {0, 2},
+	} {
+		f := factsOf(t, "www A 10.1.0.80\nwww A 10.3.0.80\n")
+		for _, u := range uplinks {
+			f.View.Verdicts.Uplinks[u] = slow
+		}
+		f.View.Verdicts = f.View.Verdicts.Suppose(nil, nil)
+
+		if got := Of(f).All(); got.Level+": "+got.Text != want {
+			t.Errorf("got %s: %s\nwant %s", got.Level, got.Text, want)
 		}
 	}
 }

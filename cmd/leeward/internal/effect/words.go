@@ -48,6 +48,7 @@ var (
 	slowOn      = state(&[2]string{"is up, but slow, on WHERE", "are up, but slow, on WHERE"})
 	limitedOn   = state(&[2]string{"is probably up, on WHERE", "are probably up, on WHERE"})
 	mayBeDown   = state(&[2]string{"may be down", "may be down"})
+	lessServers = state(&[2]string{"is up, but has lost a server", "are up, but have lost a server"})
 	lessStandby = state(&[2]string{"is up, but has lost a standby", "are up, but have lost a standby"})
 
 	isOn      = state(&[2]string{"is on WHERE", "are on WHERE"})
@@ -102,16 +103,22 @@ func (r *Report) howUp(g *group, main *steering.Reach, given []target) (state, [
 		serving = given
 	}
 	on := r.places(serving)
+	slow := util.Filter(g.absent, func(t target) bool { return t.verdict.Slow() && !t.reach.Waits(t.run) })
+	inService := func(t target) bool { return t.failed() && !t.reach.Waits(t.run) }
 
 	switch first := given[0]; {
 	case g.level == api.EffectMaintenance && first.drained():
 		return onDrained, on
 	case g.level == api.EffectMaintenance:
 		return isOn, on
+	case g.level == api.EffectAtRisk && slices.ContainsFunc(slow, target.usable):
+		return slowOn, r.places(slow)
 	case first.verdict.Slow():
 		return slowOn, r.places(given)
 	case first.verdict.Limited():
 		return limitedOn, r.places(given)
+	case g.level == api.EffectAtRisk && slices.ContainsFunc(util.Filter(g.absent, inService), r.hasNeighbour):
+		return lessServers, nil
 	case g.level == api.EffectAtRisk && len(r.places(healthy)) > len(on):
 		return lessStandby, nil
 	case g.level == api.EffectAtRisk:
@@ -277,6 +284,9 @@ func (r *Report) describe(e api.Effect, groups []*group) string {
 	s := first.state
 	if slices.ContainsFunc(groups, func(g *group) bool { return g.state != s || !slices.Equal(g.on, first.on) }) {
 		s = mixed[e.Level]
+		if s == lessStandby && slices.ContainsFunc(groups, func(g *group) bool { return g.state == lessServers }) {
+			s = lessServers
+		}
 		if len(strays) > 0 && e.Level != api.EffectDown {
 			s = notLive
 		}

@@ -343,3 +343,10 @@ func TestPoolsTakeTheShortcut(t *testing.T) {
 		}
 	}
 }
+
+func TestNameServerIsNoSite(t *testing.T) {
+	s := setup{zones: []string{"@ NS ns\n@ NS ns.example.net.\n" + records("ns", "10.1.0.53", "10.2.0.53")}}
+	if got := must(Find(t.Context(), s.facts(t))); len(got.WeakPoints) > 0 {
+		t.Error(got.WeakPoints)
+	}
+}
