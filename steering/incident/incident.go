@@ -28,6 +28,9 @@ type Incident struct {
 	Updated time.Time
 	Failed  int // number of separate failures; at least half a minute lies between two of them
 
+	// MostFailed is like Failed, for the one thing that has failed most often. It is 1 if things have failed in turn.
+	MostFailed int
+
 	Colos, Upstreams []string // affected, sorted
 	Family           string   // "IPv4" or "IPv6" if only clients of that family were affected
 	Names            []string // some of the names whose answers changed, the most affected first
@@ -69,6 +72,8 @@ func newIncident(o *outage) Incident {
 		Failed: o.failures,
 		Family: o.family(),
 		Events: o.events(),
+
+		MostFailed: o.mostFailures(),
 	}
 
 	for _, e := range i.Events {

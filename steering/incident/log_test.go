@@ -362,3 +362,19 @@ func BenchmarkFold(b *testing.B) {
 		Fold(all)
 	}
 }
+
+func TestMostFailed(t *testing.T) {
+	const inTurn = `
+		0 a uplink:ams/alpha down
+		10 a uplink:ams/alpha up
+		50 a uplink:fra/alpha down
+		60 a uplink:fra/alpha up
+		100 a uplink:COLO/alpha down`
+
+	for colo, want := range map[string]int{"lhr": 1, "fra": 2} {
+		i := Fold(reports(t, strings.Replace(inTurn, "COLO", colo, 1))).Incidents[0]
+		if i.Failed != 3 || i.MostFailed != want {
+			t.Errorf("%s: %d failures, at most %d of one thing", colo, i.Failed, i.MostFailed)
+		}
+	}
+}

@@ -34,6 +34,19 @@ func (o *outage) events() []Event {
 	return slices.Concat(util.Map(o.troubles, func(p *trouble) []Event { return p.events })...)
 }
 
+// mostFailures returns the number of failures of the thing that has failed most often.
+func (o *outage) mostFailures() (most int) {
+	of := map[string][]*trouble{}
+	for _, p := range o.troubles {
+		of[p.on] = append(of[p.on], p)
+	}
+
+	for _, troubles := range of {
+		most = max(most, len(failures(troubles)))
+	}
+	return min(most, o.failures)
+}
+
 // relatedWithin is the longest time between the starts of two related troubles.
 const relatedWithin = time.Minute
 

@@ -366,7 +366,8 @@ func (t *addressTracker) recovery(
 	}
 
 	// A source may have an address that no node can probe, such as one of IPv6. It must not keep the incident open.
-	verdicts := s.verdictsOn(on)
+	verdictOn := func(service *steering.Service) *steering.Verdict { return s.View.Verdicts.OfService(service.ID) }
+	verdicts := util.Map(s.servicesOn(on), verdictOn)
 	isProbed := func(v *steering.Verdict) bool { return v.Measured != steering.Unknown || s.At.Sub(v.Since) < waitLimit }
 	if strings.HasPrefix(on, "source:") && slices.ContainsFunc(verdicts, isProbed) {
 		verdicts = util.Filter(verdicts, isProbed)
@@ -387,15 +388,11 @@ func (t *addressTracker) recovery(
 	return []candidate{c}
 }
 
-// verdictsOn returns the verdicts on the checked services of a subject.
-func (s *Snapshot) verdictsOn(on string) (list []*steering.Verdict) {
-	v := s.View.Verdicts
-	for _, service := range v.ServicesAt(placeOf(on)) {
-		if service.Check != "" && subjectOf(s.View.Network, *service) == on {
-			list = append(list, v.OfService(service.ID))
-		}
-	}
-	return list
+// servicesOn returns the checked services of a subject.
+func (s *Snapshot) servicesOn(on string) []*steering.Service {
+	return util.Filter(s.View.Verdicts.ServicesAt(placeOf(on)), func(service *steering.Service) bool {
+		return service.Check != "" && subjectOf(s.View.Network, *service) == on
+	})
 }
 
 // placeOf returns the address or host in "address:192.0.2.10", "host:lb.example.net" or "service:web of 192.0.2.10 in

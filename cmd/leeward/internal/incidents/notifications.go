@@ -154,24 +154,25 @@ func (n *Notifications) newSender(target notification.Target, c config.Incidents
 	incidents := func() []api.Incident { return n.incidents(target) }
 
 	return notification.NewSender(target, notification.Options{
-		Node:       o.Node,
-		Link:       c.Link,
-		Pace:       n.pace,
-		Incidents:  incidents,
-		Find:       n.recorder.findAnnounced,
-		Nodes:      n.nodes,
-		Sent:       n.recorder.sentKeys,
-		NoteSent:   n.noteSent,
-		ToDo:       n.toDo,
-		Claim:      n.claim,
-		Counts:     &n.counts,
-		Logger:     o.Logger,
-		Names:      n.recorder.namesNow,
-		MayEnd:     ends,
-		WorksAgain: n.recorder.worksAgain,
-		WithCause:  n.recorder.withCause,
+		Node:      o.Node,
+		Link:      c.Link,
+		Pace:      n.pace,
+		Incidents: incidents,
+		Find:      n.recorder.findAnnounced,
+		Nodes:     n.nodes,
+		Sent:      n.recorder.sentKeys,
+		NoteSent:  n.noteSent,
+		ToDo:      n.toDo,
+		Claim:     n.claim,
+		Counts:    &n.counts,
+		Logger:    o.Logger,
+		Names:     n.recorder.namesNow,
+		MayEnd:    ends,
 
-		NeedsReturn: func(i api.Incident) bool { return returnAdvice(i, o.Cluster.Overrides()) != "" },
+		Parts:        n.recorder.parts,
+		MostFailures: n.recorder.mostFailures,
+		WithCause:    n.recorder.withCause,
+		NeedsReturn:  func(i api.Incident) bool { return returnAdvice(i, o.Cluster.Overrides()) != "" },
 	})
 }
 
@@ -306,29 +307,6 @@ func (r *Recorder) withCause(cause api.Cause) (list []api.Incident) {
 		}
 	}
 	return list
-}
-
-// worksAgain reports whether all that has failed in an incident passes its probes again.
-func (r *Recorder) worksAgain(i api.Incident) bool {
-	verdicts := r.verdictsIn(i)
-	return len(verdicts) > 0 && i.Cause.Kind != "operator" && !slices.ContainsFunc(verdicts, stillFails)
-}
-
-// verdictsIn returns the present verdicts on all that has failed in an incident.
-func (r *Recorder) verdictsIn(i api.Incident) []*steering.Verdict {
-	s := r.latest.Load()
-	if s == nil || s.View.Verdicts == nil {
-		return nil
-	}
-
-	var subjects []string
-	for _, e := range i.Events {
-		if e.Kind == string(incident.Verdict) {
-			subjects = util.AppendNew(subjects, e.On)
-		}
-	}
-
-	return slices.Concat(util.Map(subjects, s.verdictsUnder)...)
 }
 
 // isMirror reports whether an ended incident is only the view from inside an outage that a target has heard of. Its

@@ -84,23 +84,6 @@ func (s *Snapshot) verdicts(members []cluster.Member) (list []candidate) {
 	return list
 }
 
-// verdictsUnder returns the verdicts on the services or uplinks that a subject stands for.
-func (s *Snapshot) verdictsUnder(on string) (list []*steering.Verdict) {
-	switch base, _ := cutLevel(on); {
-	case base == incident.ManyAddresses, strings.HasPrefix(base, "hoster:"):
-		for service := range s.View.Verdicts.TroubledServices() {
-			list = append(list, &service.Verdict)
-		}
-	case onServices(base):
-		list = s.verdictsOn(base)
-	default:
-		for _, u := range s.View.Network.Covers(steering.Place(base)) {
-			list = append(list, &s.View.Verdicts.Uplinks[u])
-		}
-	}
-	return list
-}
-
 // stillFails reports whether the newest probes support a bad verdict. Nodes probe in turn, so a failure is over when
 // half of those that saw it get an answer again. Without fresh votes, nothing shows that it is over.
 func stillFails(v *steering.Verdict) bool {

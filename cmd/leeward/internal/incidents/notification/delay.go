@@ -17,68 +17,12 @@ import (
 // repeats follows from the log and the sent keys, so a node that restarts with its flapping host knows it too.
 
 const (
-	relapseWindow = 2 * time.Minute // failures that ended within this time count towards the delay
-	manyFailures  = 5               // an incident with this many failures is sent, however short they are
+	manyFailures = 5 // this many failures of one thing in an incident are sent, however short they are
 
 	reopenWindow = 5 * time.Minute // an incident may reopen within this time
 	repeatWindow = 3 * time.Hour   // two all-clears within this time make the next incident a repetition
 	longCalm     = time.Hour       // good news about a repetition waits this long
 )
-
-// stopwatch measures the periods in which a condition holds.
-type stopwatch struct {
-	since   time.Time     // start of the present period; zero: the condition does not hold
-	recent  []period      // those that ended within relapseWindow
-	longest time.Duration // of those that ended after the last all-clear
-}
-
-type period struct {
-	end    time.Time
-	length time.Duration
-}
-
-func (w *stopwatch) running() bool { return !w.since.IsZero() }
-
-// set records whether the condition holds now.
-func (w *stopwatch) set(holds bool, now time.Time) {
-	w.recent = slices.DeleteFunc(w.recent, func(p period) bool { return now.Sub(p.end) > relapseWindow })
-	switch {
-	case holds && !w.running():
-		w.since = now
-	case !holds && w.running():
-		w.recent = append(w.recent, period{now, now.Sub(w.since)})
-		w.longest = max(w.longest, now.Sub(w.since))
-		w.since = time.Time{}
-	}
-}
-
-// exceeds reports whether the condition holds, and has used up a delay. Recent periods count twice, so that a crash
-// loop is known at the start of its second failure.
-func (w *stopwatch) exceeds(delay time.Duration, now time.Time) bool {
-	for _, p := range w.recent {
-		delay -= 2 * p.length
-	}
-	return w.running() && now.Sub(w.since) >= delay
-}
-
-// stays reports whether the present period began after the last message, and is much longer than those before it.
-func (w *stopwatch) stays(told time.Time, delay time.Duration, now time.Time) bool {
-	return w.since.After(told) && now.Sub(w.since) >= max(delay, 2*w.longest)
-}
-
-// trouble is what this node has seen of an incident, and of the later ones that repeat it.
-type trouble struct {
-	failing stopwatch // probes fail, at a level that the target wants
-	down    stopwatch // names are down
-	open    stopwatch // the incident is open
-
-	calm     time.Duration // how long the all-clear waits
-	keys     int           // number of sent keys
-	told     time.Time     // when that number last changed
-	asBad    time.Time     // when the level was last as bad as the target knows it
-	included time.Time     // when the messages of another incident last stood for this one
-	listed   time.Time     // when it was last open, or waited for its all-clear
-}
 
 // damper chooses the notifications for a target with a delay. Only Sender.Run uses it.
 type damper struct {
@@ -104,6 +48,7 @@ func newDamper(s *Sender) *damper {
 // observe measures the incidents, and returns them as the target knows them: a repetition has the ID of the incident
 // whose all-clear is held back.
 func (d *damper) observe(incidents []api.Incident, sent history, now time.Time) (list []api.Incident) {
+	incidents = d.underKnownIDs(incidents, sent)
 	joined := map[string]bool{}
 	for _, i := range slices.Backward(incidents) {
 		_, known := sent.last(i.ID)
@@ -133,10 +78,32 @@ func (d *damper) observe(incidents []api.Incident, sent history, now time.Time) 
 		list = append(list, i)
 	}
 
+	d.shareMending(list)
 	d.forget(now)
 	d.noticeSent(sent, now)
 	slices.Reverse(list)
 	return slices.DeleteFunc(list, func(i api.Incident) bool { return joined[i.ID] })
+}
+
+// underKnownIDs gives an open incident the ID of one that was merged into it, if the target knows only that one.
+func (d *damper) underKnownIDs(incidents []api.Incident, sent history) []api.Incident {
+	incidents = slices.Clone(incidents)
+	position := func(id string) int {
+		return slices.IndexFunc(incidents, func(i api.Incident) bool { return i.ID == id })
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(sent)) {
+		if _, known := sent.last(id); !known || position(id) >= 0 {
+			continue
+		}
+
+		if into := d.opts.Find(id); into != nil && into.End == nil {
+			if _, known := sent.last(into.ID); !known && position(into.ID) >= 0 {
+				incidents[position(into.ID)].ID = id
+			}
+		}
+	}
+	return incidents
 }
 
 // calmFor returns how long all must work before the target gets the all-clear. The first row that fits applies:
@@ -144,8 +111,8 @@ func (d *damper) observe(incidents []api.Incident, sent history, now time.Time) 
 //	the incident                                        waits
 //	is a drain                                          Pace.Calm
 //	follows two recent all-clears for the same cause    longCalm
-//	has manyFailures                                    longCalm
-//	has reopened                                        until it cannot reopen again
+//	has manyFailures of one thing                       longCalm
+//	has reopened, as a thing has failed again           until it cannot reopen again
 //	any other                                           Pace.Calm
 func (d *damper) calmFor(i api.Incident, sent history) time.Duration {
 	if i.Cause.Kind == "operator" {
@@ -164,10 +131,10 @@ func (d *damper) calmFor(i api.Incident, sent history) time.Duration {
 		}
 	}
 
-	switch {
-	case allClears >= 2, i.Failures >= manyFailures:
+	switch failures := d.opts.MostFailures(i); {
+	case allClears >= 2, failures >= manyFailures:
 		return longCalm
-	case i.Failures > 1:
+	case failures > 1:
 		return reopenWindow
 	}
 	return d.opts.Pace.Calm
@@ -200,26 +167,23 @@ func (d *damper) joinRepeats(first api.Incident, sent history, joined map[string
 func (d *damper) measure(id string, i api.Incident, now time.Time) *trouble {
 	open := i.End == nil
 	wanted := open && d.target.wantsIncident(i)
-	failing := wanted && !d.opts.WorksAgain(i)
+	var parts []Part
+	if open {
+		parts = d.opts.Parts(i)
+	}
 
 	t := d.troubles[id]
 	if t == nil {
-		t = &trouble{told: now, asBad: now}
+		t = &trouble{parts: map[string]*part{}, told: now, asBad: now}
 		d.troubles[id] = t
-		if failing && i.Failures < 2 {
-			t.failing.since = firstSign(i)
-		}
-		if open {
-			t.open.since = i.Start
-		}
 	}
+	t.repeats = open && d.opts.MostFailures(i) > 1
+	t.measure(parts, wanted, d.delay, now)
 	t.listed = now
-	t.open.set(open, now)
-	t.failing.set(failing, now)
 	t.down.set(wanted && isDown(i), now)
 
 	switch age := now.Sub(firstSign(i)); {
-	case t.failing.exceeds(d.delay, now), failing && age >= d.delay:
+	case t.seriousFailures() > 0, t.failing() && age >= d.delay:
 		delete(d.brief, i.ID)
 	case open && age < d.delay/2:
 		d.brief[i.ID] = i.Start
@@ -227,12 +191,23 @@ func (d *damper) measure(id string, i api.Incident, now time.Time) *trouble {
 	return t
 }
 
+// shareMending lets the end of a failure count for all open incidents with the same effect.
+func (d *damper) shareMending(incidents []api.Incident) {
+	open := util.Filter(incidents, func(i api.Incident) bool { return i.End == nil && i.Effect != nil })
+	latest := map[api.Effect]time.Time{}
+	for _, i := range open {
+		latest[*i.Effect] = util.Later(latest[*i.Effect], d.troubles[i.ID].mended)
+	}
+	for _, i := range open {
+		d.troubles[i.ID].mended = latest[*i.Effect]
+	}
+}
+
 // forget stops the watches of the incidents that are no longer listed, and drops old entries.
 func (d *damper) forget(now time.Time) {
 	for id, t := range d.troubles {
 		if t.listed.Before(now) {
-			t.open.set(false, now)
-			t.failing.set(false, now)
+			t.measure(nil, false, d.delay, now)
 			t.down.set(false, now)
 		}
 		if now.Sub(t.listed) > longCalm {
@@ -254,7 +229,7 @@ func (d *damper) noticeSent(sent history, now time.Time) {
 
 		_, known := sent.last(id)
 		if !known {
-			t.failing.longest, t.down.longest = 0, 0
+			t.longest, t.down.longest = 0, 0
 		}
 		if !known || sent.lastLevel(id).level != api.EffectDown {
 			d.relieved = now
@@ -302,9 +277,8 @@ func (d *damper) alarm(i api.Incident, all []api.Incident, now time.Time, sent h
 		n.remark("it keeps failing; a summary follows when it has worked for " + minutes(t.calm))
 	}
 
-	together := func(other *trouble) bool { return t.beganWith(other, d.delay) || other.toldSince(t.down.since) }
 	wasIncluded := now.Sub(t.included) < d.delay
-	if d.toldByOther(i, all, sent, together) || (wasIncluded && d.raisedByRecovery(i, all)) {
+	if d.isToldFault(i, all, now, sent) || (wasIncluded && d.isRecovering(i, all, now.Add(-d.delay))) {
 		t.included = now
 		delete(d.missed, i.ID)
 	}
@@ -315,21 +289,41 @@ func (d *damper) alarm(i api.Incident, all []api.Incident, now time.Time, sent h
 	// An incident that is too old to announce is sent if it has changed.
 	seen := d.levels[i.ID]
 	changed := !t.included.IsZero() || (seen != nil && seen.changed)
-	flaps := t.failing.running() && i.Failures >= manyFailures
+	flaps := t.failing() && d.opts.MostFailures(i) >= manyFailures
 	lasts := d.opts.NeedsReturn != nil && d.opts.NeedsReturn(i)
-	serious := flaps || lasts || t.failing.exceeds(d.delay, now) || t.down.exceeds(d.delay, now)
+	exceeds := t.has(func(p *part) bool {
+		return p.failing.exceeds(d.delay, now) && (!p.wasMinor || !d.raisedBriefly(i, all))
+	})
+	serious := flaps || lasts || exceeds || t.down.lasts(d.delay, now)
 	return n, serious && (due || changed)
 }
 
+// isToldFault reports whether the target knows the effect of an incident from another one with the same fault. The
+// fault may have spread over earlier incidents that were not sent either.
+func (d *damper) isToldFault(i api.Incident, all []api.Incident, now time.Time, sent history) bool {
+	t, window := d.troubles[i.ID], max(d.delay, spreadWindow)
+	hasSpread := slices.ContainsFunc(all, func(other api.Incident) bool {
+		if !other.Start.Before(i.Start) || other.End != nil || !sameEffect(i, other) {
+			return false
+		}
+		from := d.troubles[other.ID]
+		return now.Sub(from.included) < d.delay && from.seriousFailures() > 0 && t.beganWith(from, window)
+	})
+
+	return d.toldByOther(i, all, sent, func(other *trouble) bool {
+		return hasSpread || t.beganWith(other, window) || other.toldSince(t.down.since)
+	})
+}
+
 // change returns a further message about an incident that the target knows as open, and whether it is due. The first
-// row that fits applies:
+// row that fits applies. A new cause alone is no reason: the fault has spread, or is understood better.
 //
 //	the incident                                          is sent
-//	has a new cause                                       at once
 //	has names that are down, unlike the last message      after the delay
-//	is worse in another way                               after the delay
-//	fails again, or has names down again                  when that lasts twice as long as before
-//	is better                                             after Pace.Calm; if it repeats, after longCalm
+//	is worse in another way                               after the delay, unless short trouble explains that
+//	has a new failure, or names down again                when that lasts twice as long as before
+//	is better                                             after Pace.Calm without another recovery, or after longCalm
+//	                                                      if it repeats
 func (d *damper) change(i api.Incident, all []api.Incident, now time.Time, sent history) (notification, bool) {
 	t, seen := d.troubles[i.ID], d.levels[i.ID]
 	n := notification{incident: i}
@@ -342,11 +336,9 @@ func (d *damper) change(i api.Incident, all []api.Incident, now time.Time, sent 
 		t.asBad = now
 	}
 
-	if t.failing.running() && !sent.hasCause(i) {
-		return n, true
-	}
+	failedAt, failsAnew := t.newFailure(d.delay, now)
 	if seen == nil {
-		return n, t.failing.stays(t.told, d.delay, now) && !slices.Contains(sent[i.ID], n.key())
+		return n, failsAnew && !slices.Contains(sent[i.ID], n.key())
 	}
 
 	n.level = sent.nextLevelKey(i)
@@ -356,15 +348,16 @@ func (d *damper) change(i api.Incident, all []api.Incident, now time.Time, sent 
 		n.worse = true
 		due = t.down.exceeds(d.delay, now)
 	case worse:
-		due = t.failing.running() && now.Sub(seen.since) >= d.delay && !d.raisedByRecovery(i, all)
+		hasGrown := t.has(func(p *part) bool { return p.serious && p.failing.since.After(t.told) })
+		due = t.failing() && now.Sub(seen.since) >= d.delay && (hasGrown || !d.raisedBriefly(i, all))
 	case t.down.stays(t.told, d.delay, now):
 		n.remark("this outage lasts longer than those before")
 		since, due = t.down.since, true
-	case t.failing.stays(t.told, d.delay, now):
+	case failsAnew:
 		n.remark("this failure lasts longer than those before")
-		since, due = t.failing.since, true
+		since, due = failedAt, true
 	case n.better && !seen.known:
-		due = d.staysBetter(i, now, sent) && !d.raisedByRecovery(i, all)
+		due = d.staysBetter(i, now, sent) && !d.isRecovering(i, all, now.Add(-d.opts.Pace.Calm))
 	}
 	if !due {
 		return n, false
@@ -383,11 +376,20 @@ func (d *damper) downAgain(t *trouble) bool {
 	return t.down.since.After(d.relieved) && !t.told.After(d.relieved)
 }
 
-// raisedByRecovery reports whether an incident may owe its level to another one that only waits out its recovery delay.
-func (d *damper) raisedByRecovery(i api.Incident, all []api.Incident) bool {
+// raisedBriefly reports whether an incident may owe its level to a deploy, or to a recovery delay.
+func (d *damper) raisedBriefly(i api.Incident, all []api.Incident) bool {
 	return !isDown(i) && slices.ContainsFunc(all, func(other api.Incident) bool {
-		return other.ID != i.ID && sameEffect(i, other) && d.opts.WorksAgain(other)
+		return sameEffect(i, other) && d.troubles[other.ID].isPassing()
 	})
+}
+
+// isRecovering reports whether the failures with the effect of an incident are ending: one has ended since a
+// time, or another incident only waits out its recovery delay.
+func (d *damper) isRecovering(i api.Incident, all []api.Incident, since time.Time) bool {
+	worksAgain := func(other api.Incident) bool {
+		return other.ID != i.ID && sameEffect(i, other) && d.troubles[other.ID].worksAgain()
+	}
+	return !isDown(i) && (d.troubles[i.ID].mended.After(since) || slices.ContainsFunc(all, worksAgain))
 }
 
 // staysBetter reports whether a better level is worth a message. An incident that is about to end gets none, unless the
@@ -395,11 +397,11 @@ func (d *damper) raisedByRecovery(i api.Incident, all []api.Incident) bool {
 func (d *damper) staysBetter(i api.Incident, now time.Time, sent history) bool {
 	t, told := d.troubles[i.ID], sent.lastLevel(i.ID)
 	calm := t.calm
-	if i.Failures > 1 || sent.hasImproved(i.ID) {
+	if t.repeats || sent.hasImproved(i.ID) {
 		calm = longCalm
 	}
 
-	matters := told.level == api.EffectDown || !d.opts.WorksAgain(i)
+	matters := told.level == api.EffectDown || !t.worksAgain()
 	return matters && d.target.wants(told.level) && now.Sub(t.asBad) >= calm
 }
 
@@ -432,16 +434,6 @@ func (d *damper) toldByOther(i api.Incident, all []api.Incident, sent history, f
 	})
 }
 
-// beganWith reports whether two incidents opened, or last began to fail, at about the same time. The probes alone do
-// not show that: on a line that loses packets, they pass and fail by chance.
-func (t *trouble) beganWith(other *trouble, within time.Duration) bool {
-	near := func(a, b stopwatch) bool { return a.since.Sub(b.since).Abs() <= within }
-	return near(t.open, other.open) || near(t.failing, other.failing)
-}
-
-// toldSince reports whether a message was sent since a time, which may be zero for never.
-func (t *trouble) toldSince(at time.Time) bool { return !at.IsZero() && !t.told.Before(at) }
-
 // remark adds a remark to the title and the cause.
 func (n *notification) remark(text string) {
 	n.incident.Title += " (" + text + ")"
@@ -463,12 +455,6 @@ func firstSign(i api.Incident) time.Time {
 // allClears returns how often the end of an incident was sent.
 func (h history) allClears(id string) int {
 	return util.Count(h[id], func(key string) bool { return strings.HasPrefix(key, id+" ended") })
-}
-
-// hasCause reports whether the present cause of an incident was sent, for any of its failures.
-func (h history) hasCause(i api.Incident) bool {
-	cause := Identify(i.Cause.Kind, i.Cause.Name)
-	return slices.ContainsFunc(h[i.ID], func(key string) bool { return strings.Contains(key, cause) })
 }
 
 // lastLevel returns the level that was sent last, for any failure of an incident.

@@ -63,6 +63,7 @@ type site struct {
 	second     int
 	log        map[string][]api.Incident // by server, newest first
 	lastFailed map[string]int
+	opened     map[string]time.Time
 	got        []Message
 }
 
@@ -82,6 +83,9 @@ func (s *site) record(server string) bool {
 	now, list := time.Now(), s.log[server]
 	if s.fails(server) {
 		s.lastFailed[server] = s.second
+	}
+	if !s.isOpen(server) {
+		s.opened[server] = now
 	}
 
 	switch {
@@ -129,9 +133,11 @@ func (s *site) newSender(w *world, node string, alive *[]string) *Sender {
 	o.Pace = DefaultPace()
 	o.Incidents = s.incidents
 	o.Nodes = func() []string { return *alive }
-	o.WorksAgain = func(i api.Incident) bool {
-		return !s.fails(i.Cause.Name) || (i.Cause.Name == "b" && s.lucky.at(s.second))
+	o.Parts = func(i api.Incident) []Part {
+		isLucky := i.Cause.Name == "b" && s.lucky.at(s.second)
+		return []Part{{Name: i.Cause.Name, Since: s.opened[i.Cause.Name], Fails: s.fails(i.Cause.Name) && !isLucky}}
 	}
+	o.MostFailures = func(i api.Incident) int { return i.Failures }
 	o.WithCause = func(c api.Cause) []api.Incident { return s.log[c.Name] }
 	o.Find = func(id string) *api.Incident {
 		list := s.log[id[:1]]
@@ -151,6 +157,7 @@ func (s *site) newSender(w *world, node string, alive *[]string) *Sender {
 // run returns the level and the time of each message. In each total outage, the last one must soon say down.
 func (s *site) run(t *testing.T, seconds int) (messages []string) {
 	s.log, s.lastFailed = map[string][]api.Incident{}, map[string]int{}
+	s.opened = map[string]time.Time{}
 	nodes := []string{"ns1", "ns2"}
 	slices.SortFunc(nodes, func(a, b string) int { return Rank(a, "", nodes) - Rank(b, "", nodes) })
 

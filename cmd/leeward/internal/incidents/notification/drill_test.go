@@ -38,7 +38,8 @@ func messagesOfDrain(t *testing.T, reason, failure string, delay time.Duration) 
 	w := &world{}
 	o := w.options("ns1")
 	o.Pace = DefaultPace()
-	o.WorksAgain = func(api.Incident) bool { return false }
+	o.Parts = func(i api.Incident) []Part { return []Part{{Since: i.Start, Fails: true}} }
+	o.MostFailures = func(i api.Incident) int { return i.Failures }
 	send := func(_ context.Context, m Message) error {
 		got = append(got, m.state()+" "+m.effect().Level)
 		return nil

@@ -42,8 +42,9 @@ type Options struct {
 	MayEnd func(key string) bool          // whether a sent key is a warning that this node may end
 
 	// Only a target with a delay needs these.
-	WorksAgain func(api.Incident) bool        // whether an open incident only waits for the end of a recovery delay
-	WithCause  func(api.Cause) []api.Incident // all incidents with a cause, also unconfirmed ones, newest first
+	Parts        func(api.Incident) []Part      // what is in trouble in an open incident
+	MostFailures func(api.Incident) int         // how often one thing has failed in an incident, at most
+	WithCause    func(api.Cause) []api.Incident // all incidents with a cause, also unconfirmed ones, newest first
 
 	// NeedsReturn reports whether return=manual keeps clients away, however short the trouble is. It may be nil.
 	NeedsReturn func(api.Incident) bool

@@ -1,0 +1,78 @@
+package daemon
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"leeward/dnsserver/interop/testenv"
+)
+
+// pagerWorld has six colos, whose pager has a delay of 20 s. Some colos share an upstream.
+const pagerWorld = "servers=abcdef nodes=abcdef upstreams=north,north,east,north,south,west policy=nearest"
+
+// inTurn returns the events of a fault that begins on one host after the other.
+func inTurn(kind, hosts string, start, step, length int) (events string) {
+	for i, host := range letters(hosts) {
+		events += fmt.Sprintf("%ds %ds %s %s\n", start+i*step, length, kind, host)
+	}
+	return events
+}
+
+// pagesUntil runs a world with a pager and more records, and returns the level of each alarm.
+func (w *world) pagesUntil(end time.Duration, records string) (levels []string) {
+	configuration := strings.Replace(w.configuration(), "webhooks: [{", "webhooks: [{delay: 20s, level: at-risk, ", 1)
+	for _, host := range letters(w.setup.nodes) {
+		w.write(host, "leeward.yaml", configuration)
+		w.write(host, "zones/example.com.zone", w.zone("/")+records)
+	}
+	w.planAll()
+	w.runUntil(end)
+
+	w.referee.notesLock.Lock()
+	defer w.referee.notesLock.Unlock()
+	for _, m := range w.referee.notes {
+		w.t.Log(m.Sent.Sub(w.zero), m.Node, m.Key, m.Incident.Effect, m.Incident.Title)
+		if m.Incident.End == nil && m.Incident.Effect != nil {
+			levels = append(levels, m.Incident.Effect.Level)
+		}
+	}
+	return levels
+}
+
+func TestWorldPagesOncePerFault(t *testing.T) {
+	shop := `_steer.shop TXT "v=steer1; check=http://www.example.com/; interval=5s; timeout=8s"` + "\n"
+	for _, host := range letters("abcdef") {
+		shop += fmt.Sprintln("shop A", addrsOf(host)[0])
+	}
+
+	for n, row := range []struct {
+		name, events, records string
+		seconds               time.Duration
+		want                  string
+	}{
+		{"rolling deploy", inTurn("refuse", "abd", 5, 15, 12), "", 70, ""},
+		{"with overlaps", inTurn("refuse", "fdbeca", 5, 8, 14), "", 100, ""},
+		{"with pauses", inTurn("refuse", "abcdef", 5, 55, 6), shop, 330, ""},
+		{"seen by two checks", inTurn("error", "abcdef", 5, 14, 11), shop, 130, ""},
+		{"a colo stays down", inTurn("refuse", "acdef", 5, 15, 10) + "12s 0s refuse b", shop, 150, "moved"},
+		{"a colo relapses", "5s 12s refuse b\n50s 12s refuse b", shop, 100, "moved"},
+		{"a colo dies", "5s 0s host c", shop, 100, "moved"},
+		{"an upstream fails bit by bit", inTurn("host", "abd", 5, 25, 0), shop, 150, "moved"},
+		{"bad deploy", inTurn("error", "abcdef", 5, 3, 53), "", 150, "down"},
+		{"slow bad deploy", inTurn("error", "cafbed", 5, 12, 110), "", 260, "moved down"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			if n > 0 {
+				testenv.Long(t)
+			}
+
+			inWorld(t, mustParse(t, pagerWorld+"\n"+row.events), 1, func(w *world) {
+				if got := strings.Join(w.pagesUntil(row.seconds*time.Second, row.records), " "); got != row.want {
+					t.Errorf("the pages are %q, want %q", got, row.want)
+				}
+			})
+		})
+	}
+}
