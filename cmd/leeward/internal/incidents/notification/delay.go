@@ -174,11 +174,16 @@ func (d *damper) measure(id string, i api.Incident, now time.Time) *trouble {
 
 	t := d.troubles[id]
 	if t == nil {
-		t = &trouble{parts: map[string]*part{}, told: now, asBad: now}
+		t = &trouble{parts: map[string]*part{}, seen: now, told: now, asBad: now}
 		d.troubles[id] = t
 	}
 	t.repeats = open && d.opts.MostFailures(i) > 1
 	t.measure(parts, wanted, d.delay, now)
+	if t.listed.IsZero() { // a verdict may have changed since the incident began
+		for _, p := range t.parts {
+			p.began = i.Start
+		}
+	}
 	t.listed = now
 	t.down.set(wanted && isDown(i), now)
 
@@ -348,7 +353,7 @@ func (d *damper) change(i api.Incident, all []api.Incident, now time.Time, sent 
 		n.worse = true
 		due = t.down.exceeds(d.delay, now)
 	case worse:
-		hasGrown := t.has(func(p *part) bool { return p.serious && p.failing.since.After(t.told) })
+		hasGrown := t.has(func(p *part) bool { return p.serious && t.isNews(p, d.delay) })
 		due = t.failing() && now.Sub(seen.since) >= d.delay && (hasGrown || !d.raisedBriefly(i, all))
 	case t.down.stays(t.told, d.delay, now):
 		n.remark("this outage lasts longer than those before")

@@ -87,6 +87,7 @@ type trouble struct {
 	repeats bool             // a thing has failed more than once
 	down    stopwatch        // names are down
 
+	seen     time.Time     // when this node first saw it
 	calm     time.Duration // how long the all-clear waits
 	keys     int           // number of sent keys
 	told     time.Time     // when that number last changed
@@ -162,6 +163,12 @@ func (t *trouble) isPassing() bool {
 	return t.has(func(p *part) bool { return p.passes || !p.began.IsZero() && !p.serious })
 }
 
+// isNews reports whether a part has begun to fail since the last message. A node that has just started may date an old
+// failure from its own first probes.
+func (t *trouble) isNews(p *part, delay time.Duration) bool {
+	return p.failing.since.After(util.Later(t.told, t.seen.Add(delay)))
+}
+
 // newFailure returns the start of a failure that is worth another message, and whether there is one. It began after the
 // last message, is much longer than those before it, and has not spread from another that goes on.
 func (t *trouble) newFailure(delay time.Duration, now time.Time) (since time.Time, ok bool) {
@@ -170,7 +177,7 @@ func (t *trouble) newFailure(delay time.Duration, now time.Time) (since time.Tim
 
 	for at, p := range lasting {
 		spreads := at > 0 && p.began.Sub(lasting[at-1].failing.since) <= spreadWindow
-		if p.failing.since.After(t.told) && !spreads {
+		if t.isNews(p, delay) && !spreads {
 			return p.failing.since, true
 		}
 	}

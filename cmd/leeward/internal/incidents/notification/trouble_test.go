@@ -22,6 +22,7 @@ type fleet struct {
 	level     string // of the target
 	faults    []fault
 	blamed    int // second in which upstream n is found failing; 0: never
+	restarts  int // second in which the node restarts, and dates all failures anew; 0: never
 
 	second    int
 	since     map[string]time.Time // of the colos and servers that are in trouble
@@ -122,7 +123,7 @@ func (f *fleet) parts(i api.Incident) (list []Part) {
 	}
 
 	for on, since := range f.since {
-		if isOpen[f.subject(on)] {
+		if isOpen[f.subject(on)] && !since.After(time.Now()) {
 			list = append(list, Part{Name: on, Since: since, Fails: f.fails(on)})
 		}
 	}
@@ -155,6 +156,12 @@ func (f *fleet) pages(t *testing.T, minutes int) string {
 		sender := NewSender(Target{ID: "t", Send: send, Level: f.level, Delay: 20 * time.Second}, o)
 		for f.second = range minutes * aMinute {
 			f.record()
+			if f.restarts > 0 && f.second == f.restarts {
+				sender = NewSender(sender.target, o)
+				for on := range f.since {
+					f.since[on] = time.Now().Add(time.Second)
+				}
+			}
 			sender.sendDue(t.Context())
 			time.Sleep(time.Second)
 		}
@@ -209,6 +216,13 @@ func TestMergedIncidentIsNoNewPage(t *testing.T) {
 	f := fleet{upstreams: "nnnnnn", blamed: 140, faults: []fault{{"a1", once(0, 5)}, {"b", once(100, aDay)}}}
 	if got := f.pages(t, 4); got != "moved 120" || len(f.log.Incidents) != 1 {
 		t.Errorf("%q for %d incidents", got, len(f.log.Incidents))
+	}
+}
+
+func TestRestartIsNoNewPage(t *testing.T) {
+	f := fleet{upstreams: "uvwxyz", restarts: 200, faults: inTurn("a b c d", 0, 30, aDay)}
+	if got := f.pages(t, 6); got != "moved 20" {
+		t.Error(got)
 	}
 }
 
