@@ -3,6 +3,7 @@ package daemon
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
 	"fmt"
@@ -66,7 +67,7 @@ func hostAt(addr netip.Addr) string {
 
 // flow is the packets that go one way in a connection, or between two gossip ports.
 type flow struct {
-	from, to string
+	from, to string // hosts, or a web server of a tier
 	ipv6     bool
 	port     uint16 // of the side that listens
 	opens    bool   // the packets open a TCP connection
@@ -86,6 +87,10 @@ func (f flow) jitter() time.Duration {
 
 // drops reports whether a fault concerns a flow.
 func (e *event) drops(f flow, s *setup) bool {
+	if f.from, f.to = e.scope(f.from), e.scope(f.to); f.from == f.to {
+		return false
+	}
+
 	touches := f.from == e.on || f.to == e.on
 	if (f.from == e.other || f.to == e.other) && e.kind != "path" && e.kind != "oneway" && e.kind != "edge" {
 		return false
@@ -140,6 +145,8 @@ type network struct {
 	seed    uint64
 	workers map[string]chan struct{} // by server: an entry for each busy worker
 
+	certificate func() tls.Certificate // of all web servers
+
 	mu      sync.Mutex
 	faults  []*event
 	counts  map[trial]turns
@@ -147,6 +154,7 @@ type network struct {
 	ports   map[string]*port  // by host
 	burdens map[[2]string]int // by kind and host: the events that slow it down
 	asked   map[flow]int      // pages, and queries to witnesses
+	crowds  map[string]int    // by colo: its visitors
 }
 
 func newNetwork(s *setup, seed uint64, notify func([]byte)) *network {
@@ -160,6 +168,9 @@ func newNetwork(s *setup, seed uint64, notify func([]byte)) *network {
 		ports:   map[string]*port{},
 		burdens: map[[2]string]int{},
 		asked:   map[flow]int{},
+		crowds:  map[string]int{},
+
+		certificate: sync.OnceValue(selfSigned),
 	}
 	for _, server := range letters(s.servers) {
 		n.workers[server] = make(chan struct{}, 5)
@@ -268,6 +279,9 @@ func (n *network) carries(f flow) bool {
 	if f.from == f.to {
 		return true
 	}
+	if n.setup.isHidden(f.to) {
+		return false
+	}
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -332,7 +346,7 @@ func (n *network) queue(f flow) time.Duration {
 
 func (p *process) DialContext(ctx context.Context, kind, address string) (net.Conn, error) {
 	to := netip.MustParseAddrPort(address)
-	f := flow{p.host, hostAt(to.Addr()), to.Addr().Is6(), to.Port(), kind == "tcp", false}
+	f := flow{p.host, p.setup.nameAt(to.Addr()), to.Addr().Is6(), to.Port(), kind == "tcp", false}
 	fail := func(err error) (net.Conn, error) { return nil, &net.OpError{Op: "dial", Net: kind, Err: err} }
 	if time.Sleep(p.queue(f)); !p.hasRoute(f) {
 		return fail(syscall.EAFNOSUPPORT)
@@ -343,7 +357,7 @@ func (p *process) DialContext(ctx context.Context, kind, address string) (net.Co
 	// A lost handshake is repeated after 1 s, and then after twice as long each time (RFC 6298).
 	for pause, done := time.Second, kind != "tcp"; !done; pause *= 2 {
 		if done = !p.isKilled() && p.carries(f) && p.carries(f.back()); done {
-			pause = 2*latency + jitter
+			pause = 2*p.setup.latencyOf(f) + jitter
 		} else if pause > time.Minute {
 			return fail(syscall.ETIMEDOUT)
 		}
@@ -363,7 +377,8 @@ func (p *process) DialContext(ctx context.Context, kind, address string) (net.Co
 	if serve == nil {
 		return fail(syscall.ECONNREFUSED)
 	}
-	if f.port == webPort && p.webFault(f, "ca", "certificate") != "" && strings.Contains(p.setup.servers, f.to) {
+	isServer := strings.Contains(p.setup.servers, hostOf(f.to))
+	if f.port == webPort && p.webFault(f, "ca", "certificate") != "" && isServer {
 		return fail(x509.UnknownAuthorityError{}) // real handshakes would make worlds slow
 	}
 
@@ -394,12 +409,12 @@ func (n *network) serverFor(f flow) func(*conn) {
 	case f.port >= customerPorts:
 		return func(c *conn) { c.Close() }
 	case f.port == webPort && n.webFault(f, "refuse", "reject") == "":
-		return func(c *conn) { n.servePage(c, f) }
+		return func(c *conn) { n.servePage(n.secured(c), f) }
 	}
 	return nil
 }
 
-func (n *network) servePage(c *conn, f flow) {
+func (n *network) servePage(c net.Conn, f flow) {
 	defer c.Close()
 	if _, err := c.Read(make([]byte, 1)); err != nil {
 		return
@@ -413,6 +428,7 @@ func (n *network) servePage(c *conn, f flow) {
 	if n.hasBurden("backup", f.to) {
 		time.Sleep(dice{n.dice(trial{flow: f}, number)}.seconds(1, 4))
 	}
+	time.Sleep(n.pageTime(hostOf(f.to)))
 
 	fault := n.webFault(f, "error", "hang", "late", "limit")
 	if n.setup.has("flaky") && (dice{n.dice(trial{flow: f}, number)}).chance(1) {
@@ -531,7 +547,7 @@ func (p *port) WriteMsgUDPAddrPort(b, _ []byte, to netip.AddrPort) (int, int, er
 
 	if peer := p.portOf(f.to); peer != nil && !p.isKilled() && p.carries(f) {
 		sent := packet{slices.Clone(b), netip.AddrPortFrom(addrOf(f.from, f.ipv6), gossipPort)}
-		time.AfterFunc(latency+f.jitter()+time.Duration(len(b))*time.Microsecond, func() {
+		time.AfterFunc(p.setup.latencyOf(f)+f.jitter()+time.Duration(len(b))*time.Microsecond, func() {
 			select {
 			case peer.packets <- sent:
 			default:
@@ -670,7 +686,8 @@ func (c *conn) Close() error {
 // send queues a packet. The caller has the lock.
 func (c *conn) send(data []byte) {
 	if c.unsent = append(c.unsent, data); len(c.unsent) == 1 {
-		time.AfterFunc(latency+c.flow.jitter(), func() { c.transmit(200 * time.Millisecond) })
+		travel := c.network.setup.latencyOf(c.flow) + c.flow.jitter()
+		time.AfterFunc(travel, func() { c.transmit(200 * time.Millisecond) })
 	}
 }
 

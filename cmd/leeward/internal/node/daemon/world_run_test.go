@@ -95,6 +95,9 @@ func inWorld(t *testing.T, s *story, seed uint64, run func(*world)) {
 	if s.has("init") {
 		s.pace = paceOfInit(t)
 	}
+	if s.hasTier() {
+		s.pace = s.tierPace()
+	}
 	s.waits = slices.ContainsFunc(s.events, func(e *event) bool { return e.kind == "hang" })
 
 	dir, database := t.TempDir(), city(t, 6)
@@ -213,6 +216,10 @@ func (w *world) build(database string) {
 		w.write(host, "gossip.key", secretText)
 		w.write(host, "city.mmdb", database)
 		w.write(host, "zones/example.com.zone", w.zone("/"))
+		if w.hasTier() {
+			w.write(host, "nets.txt", w.nets())
+			w.setCrowd(host, 0)
+		}
 		if w.has("voters") {
 			w.write(host, "zones/"+customerZone+".zone", "@ 30 SOA ns.example.com. host 1 14400 3600 604800 300\n@ 30 NS ns.example.com.\n")
 		}
@@ -261,11 +268,16 @@ func (s *setup) configuration() string {
 		customer = fmt.Sprintf("{name: greedy, role: edit, zones: [%s], sha256: %s}", customerZone, strings.Repeat("ab", 32))
 	}
 
+	geo := "database: city.mmdb"
+	if s.hasTier() {
+		geo += ", nets: nets.txt"
+	}
+
 	text := fmt.Sprintf(`admin: {listen: "", socket: "", tokens: [%s]}
 state: {directory: state}
 incidents: {webhooks: [{url: "http://%s/"%s}]}
-steering: {geo: {database: city.mmdb}, resolvers: [%s], allow_targets: [100.64.0.0/10, "3fff::/20"], witnesses: [%s]}
-`, customer, addrsOf(webhookHost)[0], s.pace.target, addrsOf(resolverHost)[0], each(s.witnesses, witness))
+steering: {geo: {%s}, resolvers: [%s], allow_targets: [100.64.0.0/10, "3fff::/20"], witnesses: [%s]}
+`, customer, addrsOf(webhookHost)[0], s.pace.target, geo, addrsOf(resolverHost)[0], each(s.witnesses, witness))
 
 	files, voters := "zones: {directory: zones}\n", ""
 	if s.has("voters") {
@@ -277,6 +289,9 @@ steering: {geo: {database: city.mmdb}, resolvers: [%s], allow_targets: [100.64.0
 	}
 	text += files + fmt.Sprintf("cluster: {key_file: gossip.key, nodes: [%s]%s}\n", each(s.nodes, entry), voters)
 
+	if s.hasTier() {
+		return text + s.tierConfiguration()
+	}
 	if s.hasColos() {
 		text += "check: {type: http}\ncolos:\n"
 		for i, host := range letters(s.nodes) {
@@ -342,6 +357,10 @@ func (s *setup) zone(path string) string {
 	}
 
 	text := "$TTL 30\n@ SOA ns host 1 14400 3600 604800 300\n" + servers + "@ ALIAS www\n"
+	if s.hasTier() {
+		return text + s.tierRecords()
+	}
+
 	policy := []string{"v=steer1", "policy=" + s.policy}
 	if s.has("hosts") {
 		text += "www CNAME " + s.label("a") + ".\n"

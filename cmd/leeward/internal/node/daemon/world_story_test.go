@@ -34,8 +34,10 @@ type setup struct {
 	// The options are manual (return=manual), fallback, hosts (hosts=), joined (order= and weight= join the addresses of a
 	// server), voters (dynamic records), crowd (another name has 30 addresses), noise (1 packet in 400 is lost),
 	// sources (each server is a source), apps (the sources have 200 more names), init (the settings that init writes),
-	// workers (a server works on five pages at a time) and flaky (1 page in 100 fails).
+	// workers (a server works on five pages at a time), flaky (1 page in 100 fails) and load (colos have load:).
 	with []string
+
+	tier
 
 	pace  pace
 	waits bool // some event makes probes wait for pages
@@ -47,12 +49,15 @@ func (s *setup) has(option string) bool   { return slices.Contains(s.with, optio
 func (s *setup) hasIPv6(host string) bool { return strings.Contains(s.ipv6, host) }
 func (s *setup) hasColos() bool           { return len(s.upstreamOf) > 0 }
 
-// upstream returns the upstream of a host, or "". The witnesses use those of the first two colos.
-func (s *setup) upstream(host string) string {
+// upstream returns the upstream of a host, or "".
+func (s *setup) upstream(host string) string { return s.upstreamOf[s.beside(host)] }
+
+// beside returns the colo beside a witness: one of the first two. It returns other hosts as they are.
+func (s *setup) beside(host string) string {
 	if i := strings.Index(witnessHosts, host); i >= 0 {
-		host = s.servers[i:][:1]
+		return s.servers[i:][:1]
 	}
-	return s.upstreamOf[host]
+	return host
 }
 
 // witnessAddrs returns the addresses at which the nodes probe a witness.
@@ -113,6 +118,7 @@ const (
 // spoils reports whether a fault makes a host's requests to a web server fail, although the packets arrive.
 // If other is "ipv4", the fault spares IPv6.
 func (e *event) spoils(from, server string, ipv6 bool) bool {
+	server = e.scope(server)
 	switch e.kind {
 	case "refuse", "error", "hang", "late", "limit":
 		return e.on == server && (e.other == "" || e.other == from || e.other == "ipv4" && !ipv6)
@@ -122,6 +128,14 @@ func (e *event) spoils(from, server string, ipv6 bool) bool {
 		return e.on == from
 	}
 	return e.kind == "certificate" && server != fallbackHost
+}
+
+// scope returns a web server as an event sees it: by its own name if the event names it, or else as its colo.
+func (e *event) scope(name string) string {
+	if name == e.on {
+		return name
+	}
+	return hostOf(name)
 }
 
 func (e *event) isFault() bool {
@@ -183,6 +197,7 @@ func (s *story) String() string {
 
 	words := []string{"servers=" + s.servers, "nodes=" + s.nodes, "ipv6=" + s.ipv6, "witnesses=" + s.witnesses,
 		"upstreams=" + strings.Join(upstreams, ","), "policy=" + s.policy, "with=" + strings.Join(s.with, ",")}
+	words = append(words, s.words()...)
 	text := strings.Join(util.Filter(words, func(w string) bool { return !strings.HasSuffix(w, "=") }), " ") + "\n"
 	for _, e := range s.events {
 		text += fmt.Sprintln(e.at, e.lasts, e.what())
@@ -214,7 +229,7 @@ func parseStory(text string) (s *story, err error) {
 		case s == nil:
 			s = &story{setup: setup{servers: values["servers"], nodes: values["nodes"], ipv6: values["ipv6"],
 				witnesses: values["witnesses"], policy: values["policy"], with: splitList(values["with"]),
-				upstreamOf: map[string]string{}}}
+				upstreamOf: map[string]string{}, tier: parseTier(values)}}
 			for i, upstream := range splitList(values["upstreams"]) {
 				s.upstreamOf[s.nodes[i:i+1]] = upstream
 			}

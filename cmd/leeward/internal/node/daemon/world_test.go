@@ -19,6 +19,7 @@ import (
 //
 //	world_story_test.go     a set-up and its events, as text or drawn from a seed
 //	world_network_test.go   hosts, faults and sockets
+//	world_tier_test.go      colos with distances, several web servers and a capacity
 //	world_run_test.go       starts the nodes, and makes the events happen
 //	world_referee_test.go   the promises about status, notifications and the end
 //	world_answers_test.go   the promises about answers

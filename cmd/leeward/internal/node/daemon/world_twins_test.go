@@ -67,7 +67,7 @@ func (s situation) boots(host string) bool {
 
 func (s situation) along(f flow) (worst quality) {
 	for _, e := range s.faults {
-		if f.from != f.to && e.drops(f, s.setup) {
+		if e.drops(f, s.setup) {
 			worst = max(worst, e.quality())
 		}
 	}
@@ -76,7 +76,7 @@ func (s situation) along(f flow) (worst quality) {
 
 // way returns the quality of new connections from a host to a port.
 func (s situation) way(from string, to netip.Addr, port uint16) quality {
-	f := flow{from: from, to: hostAt(to), ipv6: to.Is6(), port: port, opens: true}
+	f := flow{from: from, to: s.nameAt(to), ipv6: to.Is6(), port: port, opens: true}
 	return max(s.along(f), s.along(f.back()))
 }
 
@@ -89,7 +89,7 @@ type finding struct {
 func (s situation) probe(from string, at netip.Addr) finding {
 	f := finding{way: s.way(from, at, webPort)}
 	for _, e := range s.faults {
-		if f.way != dead && e.spoils(from, hostAt(at), at.Is6()) && e.quality() > f.page {
+		if f.way != dead && e.spoils(from, s.nameAt(at), at.Is6()) && e.quality() > f.page {
 			f.page, f.cause = e.quality(), strings.Replace(e.kind, "certificate", "ca", 1)
 		}
 	}
