@@ -257,8 +257,8 @@ func TestCount(t *testing.T) {
 // twoEach returns two addresses in each uplink. Neither is probed, so they form one run.
 func twoEach(n *Network) (list []netip.Addr) {
 	for _, u := range n.uplinks {
-		a := u.Probe[0]
-		list = append(list, a.Next(), a.Next().Next())
+		a := u.Prefixes[0].Addr().As4()
+		list = append(list, netip.AddrFrom4([4]byte{a[0], a[1], a[2], 100}), netip.AddrFrom4([4]byte{a[0], a[1], a[2], 101}))
 	}
 	return list
 }

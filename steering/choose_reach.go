@@ -191,7 +191,7 @@ func (n *Network) reachOfSet(set rrset, p *Policy) (order []int, reach *Reach) {
 func (r *Reach) checkServers(all []netip.Addr) {
 	for i := range r.runs {
 		run, a := &r.runs[i], &r.addresses[i]
-		if run.Uplink == NoUplink || slices.Contains(r.policy.unchecked, a.endpoint) {
+		if run.Uplink == NoUplink {
 			continue
 		}
 		if s, ok := r.serverOf(r.network, run, a.addr, all); ok {

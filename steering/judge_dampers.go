@@ -98,7 +98,8 @@ func (c counter) damp(q *quorum) Verdict {
 	v.carryOver(last, c.lines.isConnected(), c.Now)
 
 	v.Lossy = v.Lossy && d.isService() // only judgeLoss can make an uplink lossy
-	if !v.Lossy {
+	lossWasNoReason := last.Lossy && v.keepsClients
+	if !v.Lossy && !lossWasNoReason {
 		v.Ramp = d.ramp(v.Measured)
 	}
 	return v

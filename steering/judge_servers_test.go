@@ -165,7 +165,7 @@ func TestDeadServerLeavesTheAnswers(t *testing.T) {
 		{"10.0.0.1 10.0.0.2", "10.0.0.3", "10.1.0.1", Up},
 		{"10.0.0.1 10.0.0.2 10.0.0.3", "10.1.0.1", "10.1.0.1", Down},
 	} {
-		for _, policy := range []string{"", "policy=failover; order=a,b", "min=1; unchecked=10.3.0.1"} {
+		for _, policy := range []string{"", "policy=failover; order=a,b", "min=1"} {
 			t.Run(fmt.Sprint(row.dead, " ", policy), func(t *testing.T) {
 				f := newFarm(t).add("www", threeInA, policy).add("single", "10.0.0.1"+otherColos, policy).run(2)
 				f.set(silent, strings.Fields(row.dead)...).run(1)

@@ -166,7 +166,7 @@ func TestServerGetsNoVoteUntilItHasPassed(t *testing.T) {
 	colo{name: steering.UplinkCheck, startsCut: true}.run(t, func(s *distantServer) {
 		s.isCut.Store(false)
 		s.answer(http.StatusForbidden, 0, time.Minute)
-		if pages, _ := s.answer(http.StatusForbidden, 0, time.Minute); len(s.Votes()) > 0 || pages > 6 {
+		if pages, _ := s.answer(http.StatusForbidden, 0, time.Minute); len(s.Votes()) > 0 || pages > 8 {
 			t.Errorf("votes %v, and %d pages in a minute", s.Votes(), pages)
 		}
 

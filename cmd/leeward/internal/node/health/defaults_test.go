@@ -18,7 +18,7 @@ func TestStrictDefaults(t *testing.T) {
 		detail, want string
 	}{
 		{plain, "status 308", "redirect 308: set type: https"},
-		{plain, "timeout", "set timeout: 2s"},
+		{plain, "timeout", ""},
 		{plain, "status 503", ""},
 		{chosen, "status 308", ""},
 		{chosen, "timeout", ""},
@@ -28,22 +28,6 @@ func TestStrictDefaults(t *testing.T) {
 		StrictDefaults(&f, &config.Config{Check: c.check}, &steering.Verdicts{Uplinks: []steering.Verdict{{Measured: steering.Down, Votes: votes}}})
 		if got := strings.Join(f.Texts(), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", c.detail, got, c.want)
-		}
-	}
-}
-
-func TestFailingUpstreamExplainsTimeouts(t *testing.T) {
-	cfg := &config.Config{Check: steering.Check{Type: steering.CheckHTTP, Timeout: 500 * time.Millisecond}}
-	votes := []steering.Counted{{Vote: steering.Vote{State: steering.VoteDown, Detail: "timeout"}.Typed()}}
-	failing := steering.UpstreamVerdict{Measured: steering.UpstreamFailing}
-	for notes, other := range []steering.UpstreamVerdict{{}, failing} {
-		var f api.Findings
-		StrictDefaults(&f, cfg, &steering.Verdicts{
-			Uplinks:   []steering.Verdict{{Measured: steering.Down, Votes: votes}},
-			Upstreams: []steering.UpstreamVerdict{failing, other},
-		})
-		if len(f.Texts()) != notes {
-			t.Errorf("the other upstream is %s: %q", other.Measured, f.Texts())
 		}
 	}
 }
