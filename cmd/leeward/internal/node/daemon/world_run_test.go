@@ -130,6 +130,18 @@ func (w *world) run() {
 	for look := -warmUp; w.referee.goesOn(len(w.steps) == 0); look += lookStep {
 		w.runUntil(look)
 		w.referee.look()
+		if w.has("monitored") {
+			w.askFromOwnHosts()
+		}
+	}
+}
+
+// askFromOwnHosts lets a program on the host of each node ask it for www. No fault of the network stops these queries.
+func (w *world) askFromOwnHosts() {
+	for _, host := range letters(w.setup.nodes) {
+		if n := w.nodes[host]; n.serves() {
+			addressesIn(n.daemon, queries[1][0], addrsOf(host)[0])
+		}
 	}
 }
 

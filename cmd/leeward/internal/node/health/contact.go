@@ -42,7 +42,7 @@ type contact struct {
 	since             time.Time     // when a heartbeat was last on time
 	unnoticed         time.Duration // how much earlier a cut in one direction has begun
 	first, last       time.Time     // of the contacts since then; zero: none
-	asked             time.Time     // when anyone last asked for a steered name, even on this host
+	forwarded         time.Time     // when a forwarder on this host last asked for a steered name
 	askedOver         [2]time.Time  // see steering.Facts.Asked
 	met               bool          // its link has returned: it has heard another node, or a silent host has answered
 	unheard           bool          // it is cut off, and does not even hear a node that hears nobody
@@ -153,8 +153,8 @@ func (m *Monitor) watchContact(remote [2]bool, anyone bool) {
 			c.askedOver[family] = m.cluster.Time()
 		}
 	}
-	if anyone {
-		c.asked = now
+	if anyone && isBehindForwarder(m.in.Config.DNS) {
+		c.forwarded = now
 	}
 	if hears || remote != [2]bool{} || m.prober.Reached().After(util.Later(c.since, c.last)) {
 		c.first, c.last = cmp.Or(c.first, now), now
@@ -193,14 +193,21 @@ func (m *Monitor) watchContact(remote [2]bool, anyone bool) {
 func (m *Monitor) CutOff() bool { return m.contact.cutOff }
 
 // Confirms reports whether a failover since a time is more than the guess of a node that was cut off. That is so if the
-// node has had contact, or has given the standby to a program on its own host, which may forward queries.
+// node has had contact, or has given the standby to a forwarder on its own host.
 func (m *Monitor) Confirms(since time.Time) bool {
 	c := &m.contact
-	if c.first.IsZero() && c.asked.After(since) {
+	if c.first.IsZero() && c.forwarded.After(since) {
 		return !m.Verdicts().Blind
 	}
 	wasAskedSince := !c.cutOff && !c.isReturning(m.now()) && !c.last.Before(since)
 	return !c.lost || wasAskedSince
+}
+
+// isBehindForwarder reports whether the queries of clients seem to come from this host. Resolvers ask at port 53. If
+// the node listens there, or a proxy names each client, a query from this host says nothing about clients or the link.
+func isBehindForwarder(dns config.DNS) bool {
+	isPublic := func(socket netip.AddrPort) bool { return socket.Port() == 53 && !socket.Addr().IsLoopback() }
+	return len(dns.Listen) > 0 && !slices.ContainsFunc(dns.Listen, isPublic) && len(dns.Proxy) == 0
 }
 
 // ownAddresses returns the addresses of this host, if it is one of a cluster.

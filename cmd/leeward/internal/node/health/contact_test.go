@@ -16,6 +16,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/dnsserver"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 )
@@ -64,17 +65,10 @@ func TestContact(t *testing.T) {
 		{"a second cut", "h.qh..", "caacax"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			node, err := cluster.New(cluster.Options{Name: "ns1", Listen: netip.MustParseAddrPort("127.0.0.1:7946"), Keys: [][]byte{make([]byte, 32)}})
-			if err != nil {
-				t.Fatal(err)
-			}
 			cfg := &config.Config{Cluster: &config.Cluster{}}
 			cfg.Steering.Stale = 2500 * time.Millisecond
-			m := &Monitor{self: steering.Member{Name: "ns1"}, cluster: node, now: time.Now,
-				prober: probe.New(probe.Options{}), tally: dnsserver.NewTally(network),
-				in: &settings.Settings{Config: cfg, Network: network}, own: []netip.Addr{senders['o']}}
-			m.queries = dnsserver.NewContact(m.own)
-			m.verdicts.Store(steering.Judge(network, steering.Facts{}))
+			m := newLoneMonitor(t, cfg, network)
+			m.queries = dnsserver.NewContact([]netip.Addr{senders['o']})
 
 			var got strings.Builder
 			server := dnsserver.New()
@@ -111,4 +105,55 @@ func TestContact(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node that is cut off gets a query from its own host. That confirms a failover only if clients come this way.
+func TestConfirmsQueriesOfForwarder(t *testing.T) {
+	network, _ := steering.NewNetwork(nil, steering.Check{})
+	for _, row := range []struct {
+		listen, proxies string
+		want            bool
+	}{
+		{"192.0.2.1:53 127.0.0.1:53", "", false},
+		{"[::]:53", "", false},
+		{"127.0.0.1:53", "", true},
+		{"0.0.0.0:5353", "", true},
+		{"127.0.0.1:5353", "127.0.0.1/32", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := &config.Config{Cluster: &config.Cluster{Join: []string{"127.0.0.2:7946"}}}
+			cfg.DNS.Listen = util.Map(strings.Fields(row.listen), netip.MustParseAddrPort)
+			cfg.DNS.Proxy = util.Map(strings.Fields(row.proxies), netip.MustParsePrefix)
+			m := newLoneMonitor(t, cfg, network)
+
+			failed := time.Now()
+			for range 3 {
+				time.Sleep(time.Second)
+				m.watchContact([2]bool{}, true)
+			}
+			if got := m.Confirms(failed); got != row.want || !m.CutOff() {
+				t.Errorf("%+v: confirms is %t, and cut off is %t", row, got, m.CutOff())
+			}
+		})
+	}
+}
+
+// newLoneMonitor returns the monitor of a node that does not run, and so hears no other.
+func newLoneMonitor(t *testing.T, cfg *config.Config, network *steering.Network) *Monitor {
+	listen := netip.MustParseAddrPort("127.0.0.1:7946")
+	node, err := cluster.New(cluster.Options{Name: "ns1", Listen: listen, Keys: [][]byte{make([]byte, 32)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	m := &Monitor{
+		self:    steering.Member{Name: "ns1"},
+		cluster: node,
+		now:     time.Now,
+		prober:  probe.New(probe.Options{}),
+		tally:   dnsserver.NewTally(network),
+		in:      &settings.Settings{Config: cfg, Network: network},
+	}
+	m.verdicts.Store(steering.Judge(network, steering.Facts{}))
+	return m
 }
