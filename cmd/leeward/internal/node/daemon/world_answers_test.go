@@ -45,13 +45,18 @@ func forwarded(query []byte, client netip.Addr) []byte {
 	return query
 }
 
-// addressesIn returns the addresses in a response.
-func addressesIn(d *Daemon, query []byte, client netip.Addr) (list []netip.Addr) {
+// answerTo returns the answer section of a response.
+func answerTo(d *Daemon, query []byte, client netip.Addr) []dns.RR {
 	var response dns.Msg
 	if response.Unpack(d.server.Answer(query, client, dnsserver.UDP, make([]byte, 0, 512))) != nil {
 		return nil
 	}
-	for _, rr := range response.Answer {
+	return response.Answer
+}
+
+// addressesIn returns the addresses in a response.
+func addressesIn(d *Daemon, query []byte, client netip.Addr) (list []netip.Addr) {
+	for _, rr := range answerTo(d, query, client) {
 		switch rr := rr.(type) {
 		case *dns.A:
 			list = append(list, netip.AddrFrom4([4]byte(rr.A.To4())))

@@ -39,6 +39,7 @@ type referee struct {
 	score
 	breaches map[string]*breach         // by promise
 	counted  map[*float64]time.Duration // by figure of the score: the last look that has added to it
+	audience *audience                  // judges a world with a web tier until its end; otherwise nil
 
 	truth     situation
 	past      []*event      // all faults so far
@@ -169,6 +170,9 @@ func newReferee(w *world) *referee {
 	for _, host := range letters(w.setup.nodes) {
 		r.looks[host] = &nodeState{knowledge: newKnowledge(w.servers)}
 	}
+	if w.hasTier() {
+		r.audience = newAudience(r)
+	}
 	return r
 }
 
@@ -220,7 +224,7 @@ func (r *referee) noteVotes() {
 
 		st := r.nodes[host].status()
 		for _, s := range st.Services {
-			if r.serverNamed(s.Address) != "" {
+			if r.serverNamed(s.Address) != "" || r.hasTier() {
 				r.note("   %s says: %s is %s: %s %q", host, s.Address, s.Verdict, s.Reason, votes(s.Votes))
 			}
 		}
@@ -244,6 +248,10 @@ func (r *referee) failUnless(excuse, promise, format string, args ...any) {
 // changed takes note of the world after a step.
 func (r *referee) changed() {
 	r.endsFrom, r.truth = r.now(), r.network.present()
+	if r.audience != nil {
+		return
+	}
+
 	for _, e := range r.truth.faults {
 		r.past = util.AppendNew(r.past, e)
 	}
@@ -306,6 +314,11 @@ func (r *referee) forgot(host string) {
 
 // look checks all nodes once.
 func (r *referee) look() {
+	if r.audience != nil {
+		r.audience.look()
+		return
+	}
+
 	if r.now() == -lookStep {
 		r.countClients()
 	}
@@ -603,6 +616,12 @@ func (r *referee) goesOn(eventsOver bool) bool {
 	if !eventsOver || r.now()%time.Second != 0 {
 		return true
 	}
+	if r.audience != nil && r.phase == nil && !r.audience.isOver() {
+		if r.now()-r.endsFrom > toCalm {
+			r.fail("the end", "the answers are not as they were")
+		}
+		return r.Lasting == nil // then it may never be over
+	}
 	if r.phase == nil && r.now()-r.endsFrom > afterFault && !r.drainsChange() {
 		r.phase, r.phaseEnds = r.agreed, r.now()+toAgree
 	}
@@ -701,6 +720,9 @@ func (r *referee) calm() bool {
 
 // isPermanent reports whether a problem in status has a cause that this world never removes.
 func (r *referee) isPermanent(problem string) bool {
+	if slices.ContainsFunc(r.hidden, func(name string) bool { return strings.Contains(problem, webAddr(name).String()) }) {
+		return true
+	}
 	return strings.HasPrefix(problem, "no node has a result") && !strings.ContainsAny(r.setup.nodes, r.ipv6) ||
 		strings.HasPrefix(problem, "the clock of") && slices.ContainsFunc(r.events, func(e *event) bool { return e.kind == "clock" })
 }

@@ -23,6 +23,7 @@ import (
 //	world_run_test.go       starts the nodes, and makes the events happen
 //	world_referee_test.go   the promises about status, notifications and the end
 //	world_answers_test.go   the promises about answers
+//	world_visitors_test.go  the promises of a world with a web tier
 //	world_twins_test.go     what a node can know, and the excuses
 //	world_score_test.go     scores, their limits, and long runs
 //	world_drains_test.go    the promises of partial, slow and planned drains, and stories that have them
@@ -56,8 +57,13 @@ func tell(t *testing.T, s *story, seed uint64) *referee {
 }
 
 // TestWorldsThatFailed runs the stories in testdata/worlds. Outside CI, it runs only the first with each kind of event.
-func TestWorldsThatFailed(t *testing.T) {
-	files, _ := filepath.Glob("testdata/worlds/*.txt")
+func TestWorldsThatFailed(t *testing.T) { tellStored(t, "testdata/worlds") }
+
+// TestWorldsOfColos runs the stories in testdata/colos: the ordinary week of an operator with several colos.
+func TestWorldsOfColos(t *testing.T) { tellStored(t, "testdata/colos") }
+
+func tellStored(t *testing.T, dir string) {
+	files, _ := filepath.Glob(dir + "/*.txt")
 	kinds := map[string]bool{}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
