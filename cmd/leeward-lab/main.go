@@ -15,14 +15,15 @@ func main() { os.Exit(tool.Run(rootCommand(), os.Args[1:], os.Stdout, os.Stderr)
 
 // settings are the flags of the commands "run" and "compare".
 type settings struct {
-	times   int
-	json    bool
-	leeward string
-	ttl     int
-	limit   time.Duration
-	long    time.Duration
-	seed    uint64
-	keep    bool
+	times    int
+	json     bool
+	leeward  string
+	baseline string
+	ttl      int
+	limit    time.Duration
+	long     time.Duration
+	seed     uint64
+	keep     bool
 }
 
 func rootCommand() *cobra.Command {
@@ -38,6 +39,7 @@ Exit codes: 0 all runs passed; 1 some run failed; 2 wrong usage, or this host ca
 		Example: `  leeward-lab list
   leeward-lab run upstream
   leeward-lab run upstream uplink --times 20 --limit 3s
+  leeward-lab run upstream --times 10 --baseline /usr/bin/leeward
   leeward-lab run smoke
   leeward-lab run endurance --for 30m
   leeward-lab run history-long --for 1h --seed 7
@@ -70,6 +72,7 @@ Nodes that are cut off count again after they have recovered.`,
 	flags.IntVar(&set.times, "times", 1, "repeat each scenario, and print median, p90 and worst")
 	flags.BoolVar(&set.json, "json", false, "print a line of JSON for each run, and one with the figures of each scenario")
 	flags.StringVar(&set.leeward, "leeward", "", "`FILE` to test (default: built from this module)")
+	flags.StringVar(&set.baseline, "baseline", "", "repeat each run with the program in `FILE`, and compare the times")
 	flags.IntVar(&set.ttl, "ttl", 5, "TTL of the steered names in seconds")
 	flags.DurationVar(&set.limit, "limit", 0, "time limit for all reachable name servers; clients have the TTL more (default: that of the scenario, mostly 10s)")
 	flags.DurationVar(&set.long, "for", time.Hour, "duration of the scenarios hour, endurance and history-long")

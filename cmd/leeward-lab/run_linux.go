@@ -89,11 +89,15 @@ func runScenarios(ctx context.Context, set settings, names []string, stdout, std
 		return err
 	}
 	opts := scenario.Options{Leeward: set.leeward, TTL: set.ttl, Limit: set.limit, For: set.long, Seed: set.seed, Keep: set.keep, Directory: dir}
+	turns, err := turnsOf(list, opts, set.baseline)
+	if err != nil {
+		return err
+	}
 	print := printer{set.json, stdout}
 	var outcomes []timeline.Outcome
 	for run := 1; run <= set.times; run++ {
-		for _, s := range list {
-			o := s.Run(ctx, opts, run)
+		for _, t := range turns {
+			o := t.scenario.Run(ctx, t.opts, run)
 			if ctx.Err() != nil {
 				_ = os.RemoveAll(o.Files) // half a run is not useful
 				return errors.New("interrupted")
@@ -103,6 +107,34 @@ func runScenarios(ctx context.Context, set settings, names []string, stdout, std
 		}
 	}
 	return print.figures(timeline.Sum(outcomes))
+}
+
+// turn is a scenario with one program.
+type turn struct {
+	scenario scenario.Scenario
+	opts     scenario.Options
+}
+
+// turnsOf returns the turns of one repetition. The baseline follows each scenario at once, so both meet the same load.
+func turnsOf(list []scenario.Scenario, opts scenario.Options, baseline string) (turns []turn, err error) {
+	other := opts
+	if baseline != "" {
+		if other.Leeward, err = filepath.Abs(baseline); err != nil {
+			return nil, err
+		}
+		if _, err := exec.LookPath(other.Leeward); err != nil {
+			return nil, fmt.Errorf("--baseline: %w", err)
+		}
+	}
+
+	for _, s := range list {
+		turns = append(turns, turn{s, opts})
+		if baseline != "" {
+			s.Name += timeline.Baseline
+			turns = append(turns, turn{s, other})
+		}
+	}
+	return turns, nil
 }
 
 func runComparison(ctx context.Context, set settings, stdout, stderr io.Writer) error {
@@ -167,6 +199,9 @@ func (s printer) figures(list []timeline.Figures) error {
 		case f.Runs > 1:
 			f.Print(s.out)
 		}
+	}
+	if !s.json {
+		timeline.PrintLags(s.out, list)
 	}
 	if failed > 0 {
 		return tool.ErrBad

@@ -41,6 +41,25 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
+func TestBaselineTakesTurns(t *testing.T) {
+	list, _ := scenario.Of([]string{"upstream", "uplink"})
+	for baseline, want := range map[string]string{
+		"":        "upstream new uplink new",
+		"/bin/sh": "upstream new upstream-baseline /bin/sh uplink new uplink-baseline /bin/sh",
+		"/absent": "",
+	} {
+		turns, err := turnsOf(list, scenario.Options{Leeward: "new"}, baseline)
+
+		var got []string
+		for _, turn := range turns {
+			got = append(got, turn.scenario.Name, turn.opts.Leeward)
+		}
+		if strings.Join(got, " ") != want || (err != nil) != (want == "") {
+			t.Errorf("baseline %q: %q, %v; want %q", baseline, got, err, want)
+		}
+	}
+}
+
 // The list is the documentation of the scenarios, so each has a line that says what happens and what must follow.
 func TestList(t *testing.T) {
 	var stdout, stderr bytes.Buffer

@@ -46,6 +46,7 @@ type Lab struct {
 	opts       Options
 	namespaces map[string]*netns.Namespace
 	broken     plan.Fault
+	tunnels    int // that delay packets
 	webs       map[plan.Uplink]*Web
 	helpers    []io.Closer // web servers, resolvers
 	stop       context.CancelFunc

@@ -247,11 +247,35 @@ func (l *Lab) checkEffect(f plan.Fault) error {
 	})
 }
 
-// Delay holds back the packets from an eyeball network to an uplink, for the rest of the run. They pass through this
-// process, because some kernels lack netem.
+// Delay holds back the packets from an eyeball network to an uplink, for the rest of the run.
 func (l *Lab) Delay(e plan.Eyeball, u plan.Uplink, by time.Duration) error {
-	router := l.namespaces[u.Upstream]
-	device, err := netns.In(router, func() (*os.File, error) { return openTunnel("delay") })
+	return l.delay(u.Upstream, fmt.Sprintf("iif %s to %s", e.Name, l.World.Prefix(u)), by)
+}
+
+// AddDistances holds back the IPv4 packets between all colos by half of their round trip, for the rest of the run.
+func (l *Lab) AddDistances() error {
+	w := l.World
+	for _, from := range w.Uplinks() {
+		for _, to := range w.Colos {
+			if to.Name == from.Colo {
+				continue
+			}
+
+			selector := fmt.Sprintf("iif %s to %s", from.Colo, w.ColoPrefix(to.Name))
+			if err := l.delay(from.Upstream, selector, to.RoundTrip(w.Colo(from.Colo).Location)/2); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// delay holds back the packets that a selector of ip-rule(8) matches in an upstream. They pass through this process,
+// because some kernels lack netem.
+func (l *Lab) delay(upstream, selector string, by time.Duration) error {
+	l.tunnels++
+	router, name, table := l.namespaces[upstream], fmt.Sprint("delay", l.tunnels), 1000+l.tunnels
+	device, err := netns.In(router, func() (*os.File, error) { return openTunnel(name) })
 	if err != nil {
 		return fmt.Errorf("creating a tunnel device: %w", err)
 	}
@@ -280,8 +304,8 @@ func (l *Lab) Delay(e plan.Eyeball, u plan.Uplink, by time.Duration) error {
 		}
 	})
 
-	const commands = "link set delay up\nroute add default dev delay table 100\nrule add iif %s to %s table 100\n"
-	return router.Batch(fmt.Sprintf(commands, e.Name, l.World.Prefix(u)))
+	const commands = "link set %s up\nroute add default dev %[1]s table %d\nrule add %s table %[2]d\n"
+	return router.Batch(fmt.Sprintf(commands, name, table, selector))
 }
 
 // openTunnel creates a TUN device, which exists until the file is closed.

@@ -4,6 +4,7 @@ package lab
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -49,6 +50,14 @@ func (l *Lab) startWebServers() (err error) {
 		}
 	}
 	return nil
+}
+
+// AddWeb starts a further web server on an uplink, at an address of its prefix.
+func (l *Lab) AddWeb(u plan.Uplink, addr netip.Addr) (*Web, error) {
+	if err := l.namespaces[u.Colo].Batch(fmt.Sprintf("addr add %s/24 dev %s\n", addr, u.Upstream)); err != nil {
+		return nil, err
+	}
+	return l.startWeb(u.Colo, u.Colo, addr)
 }
 
 // startWeb starts a web server on a host. It runs until the laboratory is closed.

@@ -2,17 +2,27 @@ package plan
 
 import (
 	"fmt"
+	"math"
 	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"leeward/internal/util"
 )
 
 // Location is a place on the earth, in degrees.
 type Location struct{ Lat, Lon float64 }
+
+// longestTrip is the round trip to the other side of the earth. Light in a straight fibre would need half of it.
+const longestTrip = 400 * time.Millisecond
+
+// RoundTrip returns the time that packets need to another location and back.
+func (l Location) RoundTrip(to Location) time.Duration {
+	return time.Duration(l.distance(to) / math.Pi * float64(longestTrip)).Round(time.Millisecond)
+}
 
 // Colo is a site that serves traffic, with one uplink for each of its upstreams.
 type Colo struct {
@@ -185,6 +195,11 @@ func (w World) Gateway(u Uplink) netip.Addr { return w.on(u, 254) }
 
 // Prefix returns the network of an uplink.
 func (w World) Prefix(u Uplink) netip.Prefix { return netip.PrefixFrom(w.on(u, 0), 24) }
+
+// ColoPrefix returns the network that contains all uplinks of a colo.
+func (w World) ColoPrefix(colo string) netip.Prefix {
+	return netip.PrefixFrom(w.Web(w.Host(colo)), 16).Masked()
+}
 
 func (w World) on(u Uplink, host byte) netip.Addr {
 	n := w.number(u.Colo)

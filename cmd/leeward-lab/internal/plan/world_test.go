@@ -87,3 +87,12 @@ func TestTwins(t *testing.T) {
 		t.Errorf("the twin of %s is %s, which converts back to %s", web, twin, V4(twin))
 	}
 }
+
+func TestRoundTrip(t *testing.T) {
+	w := Six()
+	for _, row := range [][3]string{{"ams", "ams", "0s"}, {"ams", "lhr", "7ms"}, {"iad", "sin", "310ms"}} {
+		if got := w.Colo(row[0]).RoundTrip(w.Colo(row[1]).Location); got.String() != row[2] {
+			t.Errorf("%s to %s: %s, want %s", row[0], row[1], got, row[2])
+		}
+	}
+}

@@ -188,6 +188,28 @@ func (f Figures) Print(out io.Writer) {
 	printPages(out, f.Pages)
 }
 
+// Baseline ends the name of a scenario that has run with the program to compare with.
+const Baseline = "-baseline"
+
+// PrintLags writes, for each scenario with a baseline, how much later each step came than there.
+func PrintLags(out io.Writer, list []Figures) {
+	for _, f := range list {
+		i := slices.IndexFunc(list, func(other Figures) bool { return other.Scenario == f.Scenario+Baseline })
+		if i < 0 {
+			continue
+		}
+
+		fmt.Fprintf(out, "%s: seconds later than the baseline, by the medians\n", f.Scenario)
+		for _, s := range f.Steps {
+			for _, base := range list[i].Steps {
+				if base.Name == s.Name {
+					fmt.Fprintf(out, "  %-*s  %+8.3f\n", nameWidth, s.Name, s.Median-base.Median)
+				}
+			}
+		}
+	}
+}
+
 // The phases of a run, in order.
 const (
 	BeforeFault = "before"

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -33,5 +34,19 @@ func TestPhases(t *testing.T) {
 		if got := phases.Of(at(row.begun), at(row.ended)); got != row.want {
 			t.Errorf("page load from %g s to %g s: got phase %q, want %q", row.begun, row.ended, got, row.want)
 		}
+	}
+}
+
+func TestPrintLags(t *testing.T) {
+	var text strings.Builder
+	PrintLags(&text, Sum([]Outcome{
+		{Scenario: "upstream", Steps: []Step{{FirstVote, 1}, {LastNameserver, 2.25}}},
+		{Scenario: "upstream" + Baseline, Steps: []Step{{LastNameserver, 2}}},
+		{Scenario: "uplink", Steps: []Step{{LastNameserver, 3}}},
+	}))
+
+	const want = "upstream: seconds later than the baseline, by the medians\n  last nameserver          +0.250\n"
+	if text.String() != want {
+		t.Errorf("got %q, want %q", &text, want)
 	}
 }
