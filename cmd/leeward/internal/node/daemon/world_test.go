@@ -27,6 +27,7 @@ import (
 //	world_twins_test.go     what a node can know, and the excuses
 //	world_score_test.go     scores, their limits, and long runs
 //	world_drains_test.go    the promises of partial, slow and planned drains, and stories that have them
+//	world_colos_test.go     drawn stories with a web tier, and what load: gains
 //	world_outages_test.go   outages for which the nodes must do more than the promises ask
 //	world_everyday_test.go  deploys, backups and outages with the settings that init writes
 //	world_reuse_test.go     reused verdicts must equal new ones
