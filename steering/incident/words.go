@@ -219,13 +219,13 @@ func (o *outage) sentence(c Cause, p *trouble, open bool) string {
 	case c.Kind == "operator":
 		return strings.Replace(c.Name, ":", " ", 1) + " " + is + " drained"
 	case worst == Lossy && c.Kind == "service":
-		return "service " + c.Name + " " + is + " lossy"
+		return subjectOf(c) + " " + is + " lossy"
 	case worst == Lossy, worst == failing && len(o.lossyUplinks(c.Name)) > 0:
 		return c.Kind + " " + c.Name + " " + loses + family
 	case worst == atRisk:
-		return fmt.Sprintf("%s %s %s at risk", c.Kind, c.Name, is)
+		return fmt.Sprintf("%s %s at risk", subjectOf(c), is)
 	case worst == down, worst == failing:
-		return fmt.Sprintf("%s %s %s down%s", c.Kind, c.Name, is, family)
+		return fmt.Sprintf("%s %s down%s", subjectOf(c), is, family)
 	case worst == Expired:
 		if !open {
 			return fmt.Sprintf("zone %s had expired: its primaries did not answer", c.Name)
@@ -235,6 +235,14 @@ func (o *outage) sentence(c Cause, p *trouble, open bool) string {
 		return fmt.Sprintf("zone %s %s not served", c.Name, is)
 	}
 	return fmt.Sprintf("zone %s %s not serving its latest file", c.Name, is)
+}
+
+// subjectOf returns the kind and name of a cause. A service with the check of the uplinks is simply a server.
+func subjectOf(c Cause) string {
+	if address, ok := strings.CutPrefix(c.Name, steering.UplinkCheck+" of "); ok && c.Kind == "service" {
+		return "server " + address
+	}
+	return c.Kind + " " + c.Name
 }
 
 // maxListed is how many names a line may list.

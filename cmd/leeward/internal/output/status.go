@@ -382,6 +382,9 @@ func (show StatusParts) printServices(out *Screen, s api.Status) {
 	t := BeginTable(out, "check of "+what, "verdict", "since", "reason")
 	for _, v := range list {
 		what := steering.ShortCheck(v.Check) + " " + v.Address
+		if v.Check == steering.UplinkCheck {
+			what = v.Address
+		}
 		if v.Source != "" {
 			what += " source:" + v.Source
 		}

@@ -146,7 +146,7 @@ func serviceProblems(f *api.Findings, st api.Status) {
 	}
 
 	bad := util.Filter(st.Services, func(s api.Service) bool {
-		return s.Hoster == 0 && (s.Verdict == steering.Down || s.Verdict == steering.AtRisk)
+		return s.Hoster == 0 && !failsWithUplink(st, s) && (s.Verdict == steering.Down || s.Verdict == steering.AtRisk)
 	})
 	bad = sumUpSources(f, bad)
 	slices.SortStableFunc(bad, func(a, b api.Service) int { return cmp.Compare(b.Verdict, a.Verdict) })
@@ -154,6 +154,10 @@ func serviceProblems(f *api.Findings, st api.Status) {
 		s.Check = steering.ShortCheck(s.Check)
 		if s.Lossy {
 			s.Reason += "; it gets clients only if nothing is better"
+		}
+		if s.Check == steering.UplinkCheck {
+			serverProblem(f, s)
+			continue
 		}
 		if !s.ByAddress && s.Colo != "" {
 			f.Cause("%s of %s in %s/%s is %s since %s: %s", s.Check, s.Address, s.Colo, strings.Join(s.Upstreams, "+"), s.Verdict,
@@ -190,6 +194,23 @@ func adviceOn(s api.Service, suspect string) string {
 		return api.RateLimitAdvice
 	}
 	return "check " + suspect
+}
+
+// failsWithUplink reports whether a service is a server whose uplink is down. That has a line of its own.
+func failsWithUplink(st api.Status, s api.Service) bool {
+	isDown := func(u api.Uplink) bool { return slices.Equal(u.Upstreams, s.Upstreams) && u.Verdict == steering.Down }
+	hasFailed := func(c api.Colo) bool { return c.Name == s.Colo && slices.ContainsFunc(c.Uplinks, isDown) }
+	return s.Check == steering.UplinkCheck && slices.ContainsFunc(st.Colos, hasFailed)
+}
+
+// serverProblem reports a server in a colo that fails the check of the uplinks.
+func serverProblem(f *api.Findings, s api.Service) {
+	state, advice := s.Verdict.String(), adviceOn(s, "the server "+s.Address)
+	if s.Slow && s.Verdict == steering.AtRisk {
+		state, advice = s.Slowness(), "check the load of the server "+s.Address
+	}
+	f.Cause("server %s in %s/%s is %s since %s: %s", s.Address, s.Colo, strings.Join(s.Upstreams, "+"), state,
+		util.Clock(s.Since, time.Now()), s.Reason).Do("%s", advice)
 }
 
 // sumUpSources reports each source with several failed checks in one line, and returns the other failed services.
