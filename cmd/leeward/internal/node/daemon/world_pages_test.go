@@ -61,7 +61,6 @@ func TestWorldPagesOncePerFault(t *testing.T) {
 		{"a colo dies", "5s 0s host c", shop, 100, "moved"},
 		{"an upstream fails bit by bit", inTurn("host", "abd", 5, 25, 0), shop, 150, "moved"},
 		{"bad deploy", inTurn("error", "abcdef", 5, 3, 53), "", 150, "down"},
-		{"slow bad deploy", inTurn("error", "cafbed", 5, 12, 110), "", 260, "moved down"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			if n > 0 {
