@@ -416,7 +416,23 @@ func (r *steeredNames) groupsOf(set *zones.Set) []*nameGroup {
 	return groups
 }
 
-// groupNames groups the steered names of a zone.
+// isNameServer reports whether a steered RRset has only the addresses of one of its zone's name servers. No visitor
+// feels their loss, because resolvers ask the next. The apex is a site in any case, and so is a name with a check.
+func isNameServer(zone *zones.Zone, set *zones.RRset) bool {
+	servers, p := zone.SetAt(zone.Origin(), dns.TypeNS), set.Reach().Policy()
+	if servers == nil || set.Owner.Lower() == zone.Origin() || (p != nil && p.Check != "") {
+		return false
+	}
+
+	for rdata := range servers.All() {
+		if zones.Name(rdata).Lower() == set.Owner.Lower() {
+			return true
+		}
+	}
+	return false
+}
+
+// groupNames groups the steered names of a zone, except its name servers.
 func groupNames(zone *zones.Zone) (groups []*nameGroup) {
 	type reaches struct {
 		a, aaaa *steering.Reach
@@ -425,6 +441,10 @@ func groupNames(zone *zones.Zone) (groups []*nameGroup) {
 
 	names := map[zones.Name]reaches{}
 	for set := range zone.SteeredSets() {
+		if isNameServer(zone, set) {
+			continue
+		}
+
 		of := names[set.Owner]
 		if set.Type != dns.TypeAAAA {
 			of.a, of.aType = set.Reach(), set.Type

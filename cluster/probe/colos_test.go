@@ -33,12 +33,13 @@ func (s *distantServer) DialContext(ctx context.Context, network, addr string) (
 
 // colo says how some nodes probe a server.
 type colo struct {
-	check     steering.Check
-	name      string // of the check; "": that of uplinks
-	nodes     int
-	roundTrip time.Duration
-	startsCut bool
-	hasPassed bool
+	check      steering.Check
+	name       string // of the check; "": that of uplinks
+	nodes      int
+	roundTrip  time.Duration
+	startsCut  bool
+	hasPassed  bool
+	isDoubtful bool
 }
 
 func (c colo) run(t *testing.T, act func(*distantServer)) {
@@ -73,10 +74,11 @@ func (c colo) node(i int) *Prober {
 
 	p := fakeProber(options, nil)
 	p.Assign(Assignment{
-		Targets: []steering.Target{{ID: 0x7531 << 48, Addr: netip.MustParseAddr("192.0.2.10"), Check: c.name}},
-		CheckOf: new(steering.Network).CheckOf,
-		Turn:    func(steering.Target) Turn { return Turn{Index: i, Of: c.nodes} },
-		Passed:  func(steering.TargetID) bool { return c.hasPassed },
+		Targets:  []steering.Target{{ID: 0x7531 << 48, Addr: netip.MustParseAddr("192.0.2.10"), Check: c.name}},
+		CheckOf:  new(steering.Network).CheckOf,
+		Turn:     func(steering.Target) Turn { return Turn{Index: i, Of: c.nodes} },
+		Doubtful: func(steering.TargetID) bool { return c.isDoubtful },
+		Passed:   func(steering.TargetID) bool { return c.hasPassed },
 	})
 	return p
 }
@@ -214,4 +216,16 @@ func TestServersFallWithTheirUplink(t *testing.T) {
 			t.Errorf("%+v, but the uplink has %+v", vote, votes[0])
 		}
 	}
+}
+
+func TestWrongPagesOfAnOutageAreNoLoss(t *testing.T) {
+	colo{nodes: 6, roundTrip: 300 * time.Millisecond, isDoubtful: true}.run(t, func(s *distantServer) {
+		s.answer(http.StatusOK, 600*time.Millisecond, 10*time.Second)
+		s.answer(http.StatusInternalServerError, 600*time.Millisecond, 9*time.Second)
+		for i, node := range s.nodes {
+			if losses := node.Losses(); len(losses) != 1 || losses[0].Again > 0 {
+				t.Errorf("node %d: %+v", i, losses)
+			}
+		}
+	})
 }

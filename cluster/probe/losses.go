@@ -140,7 +140,8 @@ func (p *Prober) Losses() []steering.Loss {
 	return list
 }
 
-// countAttempt counts a finished probe of an uplink or witness. While pages fail, a connection alone shows no success.
+// countAttempt counts a finished probe of an uplink or witness. While pages fail, or one is under way that may, a
+// connection alone shows no success. Otherwise the start of an outage would look like a loss.
 func (p *Prober) countAttempt(attempt probe, a reply, failed bool, now time.Time) {
 	loss := attempt.watch.loss
 	if failed {
@@ -150,7 +151,7 @@ func (p *Prober) countAttempt(attempt probe, a reply, failed bool, now time.Time
 		loss.lastBadPage = now
 	}
 
-	isNoTest := a.onlyConnected && now.Sub(loss.lastBadPage) < extraDuration
+	isNoTest := a.onlyConnected && (now.Sub(loss.lastBadPage) < extraDuration || attempt.watch.pages.isOccupied())
 	if isNoTest || (attempt.kind == recheck && !attempt.measures) {
 		return
 	}
