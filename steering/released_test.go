@@ -19,7 +19,7 @@ import (
 // uplink, a colo or an upstream dies, and returns. This test compares the digests of their verdicts.
 func TestJudgeAmongReleased(t *testing.T) {
 	testenv.Long(t)
-	for _, version := range []string{"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"} {
+	for _, version := range []string{"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"} {
 		t.Run(version, func(t *testing.T) { judgeAmongReleased(t, version) })
 	}
 }

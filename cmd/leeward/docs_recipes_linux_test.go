@@ -60,11 +60,8 @@ func TestRecipes(t *testing.T) {
 // testdata/released/recipe, and also get the release's $VERSION.
 func TestRecipesWithReleased(t *testing.T) {
 	withEachRelease(t, func(t *testing.T, r oldRelease) {
-		for _, since := range r.andEarlier() {
-			directory := filepath.Join("testdata/released/recipe", since.version)
-			if _, err := os.Stat(directory); err == nil {
-				runRecipes(t, directory, "RELEASED="+r.program(), "VERSION="+r.version)
-			}
+		for _, directory := range r.directoriesIn("testdata/released/recipe") {
+			runRecipes(t, directory, "RELEASED="+r.program(), "VERSION="+r.version)
 		}
 	})
 }

@@ -39,8 +39,19 @@ func (r oldRelease) program() string { return "leeward-" + r.version }
 // inGit reports whether git has the release. A source archive has none.
 func (r oldRelease) inGit() bool { return exec.Command("git", "cat-file", "-e", r.commit).Run() == nil }
 
-// andEarlier returns the release and all earlier ones.
-func (r oldRelease) andEarlier() []oldRelease { return releases()[:slices.Index(releases(), r)+1] }
+// directoriesIn returns the subdirectories whose scripts run with the release. The scripts in one such as 0.3.0 need
+// that release or a later one. Those in 0.3.0/only test what that release lacks, so they run with no other.
+func (r oldRelease) directoriesIn(root string) []string {
+	directories := []string{filepath.Join(root, r.version, "only")}
+	for _, since := range releases()[:slices.Index(releases(), r)+1] {
+		directories = append(directories, filepath.Join(root, since.version))
+	}
+
+	return slices.DeleteFunc(directories, func(directory string) bool {
+		_, err := os.Stat(directory)
+		return err != nil
+	})
+}
 
 // build puts the release's program into a directory. It compiles only if the cache lacks the program.
 func (r oldRelease) build(directory string) error {
@@ -95,21 +106,12 @@ func withEachRelease(t *testing.T, test func(*testing.T, oldRelease)) {
 }
 
 // TestScriptsWithReleased runs the scripts in testdata/released/script with each release, whose program is $RELEASED.
-// The scripts in a subdirectory such as 0.3.0 need that release or a later one. Those in 0.3.0/only test what that
-// release lacks, so they run with no other.
 func TestScriptsWithReleased(t *testing.T) {
 	withEachRelease(t, func(t *testing.T, r oldRelease) {
 		const scripts = "testdata/released/script"
 		runScripts(t, scripts, "RELEASED="+r.program())
-
-		directories := []string{filepath.Join(scripts, r.version, "only")}
-		for _, since := range r.andEarlier() {
-			directories = append(directories, filepath.Join(scripts, since.version))
-		}
-		for _, directory := range directories {
-			if _, err := os.Stat(directory); err == nil {
-				runScripts(t, directory, "RELEASED="+r.program())
-			}
+		for _, directory := range r.directoriesIn(scripts) {
+			runScripts(t, directory, "RELEASED="+r.program())
 		}
 	})
 }
