@@ -267,7 +267,7 @@ func (r *referee) isLeft(server string) bool { return r.has("manual") && r.recor
 // betterThan returns the addresses that work better than one, and that the policy allows a node to give instead.
 func (r *referee) betterThan(addr netip.Addr, host string) (list []netip.Addr) {
 	is := r.states[addr].quality
-	if is == works {
+	if is == works || r.network.present().isSlowColo(hostAt(addr)) {
 		return nil
 	}
 

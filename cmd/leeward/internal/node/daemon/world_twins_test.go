@@ -61,6 +61,11 @@ type situation struct {
 	faults []*event
 }
 
+// isSlowColo reports whether late pages are the only fault of the world, and are in this colo. It keeps its clients.
+func (s situation) isSlowColo(host string) bool {
+	return s.hasColos() && len(s.faults) == 1 && s.faults[0].kind == "late" && s.faults[0].on == host
+}
+
 func (s situation) boots(host string) bool {
 	return slices.ContainsFunc(s.faults, func(e *event) bool { return e.kind == "boot" && e.on == host })
 }
