@@ -97,7 +97,7 @@ func (c counter) damp(q *quorum) Verdict {
 	d.limitChanges(&v, last)
 	v.carryOver(last, c.lines.isConnected(), c.Now)
 
-	v.Lossy = v.Lossy && d.isService() // only judgeLoss can make an uplink lossy
+	v.Lossy = v.Lossy && (d.isService() || v.pagesHang) // any other loss of an uplink is found by judgeLoss
 	lossWasNoReason := last.Lossy && v.keepsClients
 	if !v.Lossy && !lossWasNoReason {
 		v.Ramp = d.ramp(v.Measured)

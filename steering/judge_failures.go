@@ -16,7 +16,7 @@ func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Ti
 	v.Measured, v.Reason = combine(targets)
 	v.byOneNode = worstOf(targets).byOneNode
 	v.failure = failureOf(targets)
-	v.onlyLate = v.Measured == Down && !slices.ContainsFunc(targets, targetVerdict.failsOtherwise)
+	v.onlyLate = v.Measured == Down && isOnlyLate(targets, before)
 	v.Lossy = first.target.ID&serviceBit != 0 && (first.failsInPart() || first.isSlow)
 	v.confirmed, v.answers = before.confirm(targets, now), before.nextAnswers(targets)
 	v.Seen = now.Truncate(time.Second)
@@ -60,10 +60,15 @@ func worstOf(targets []targetVerdict) targetVerdict {
 	return slices.MaxFunc(targets, func(a, b targetVerdict) int { return cmp.Compare(a.state, b.state) })
 }
 
-// failsOtherwise reports whether a target is down for another reason than pages that take too long.
-func (t targetVerdict) failsOtherwise() bool {
-	late := util.Count(t.counted, func(c Counted) bool { return c.Vote.isLate() })
-	return t.state == Down && 2*late <= util.Count(t.counted, Counted.isBad)
+// isOnlyLate reports whether the targets that are down may only be slow. Once they have failed otherwise, that takes a
+// page that has come. before may be nil.
+func isOnlyLate(targets []targetVerdict, before *Verdict) bool {
+	hasFailed := before != nil && (before.Lossy || (before.Measured == Down && !before.onlyLate))
+	isLate := func(c Counted) bool { return c.Vote.isLate() && !(hasFailed && c.awaitsPage()) }
+	failsOtherwise := func(t targetVerdict) bool {
+		return t.state == Down && 2*util.Count(t.counted, isLate) <= util.Count(t.counted, Counted.isBad)
+	}
+	return !slices.ContainsFunc(targets, failsOtherwise)
 }
 
 // addAccusers adds to a list the observers that have taken the target down, and still find it failing.

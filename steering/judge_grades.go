@@ -45,7 +45,7 @@ func (v *Verdict) grade() gradeSet {
 		g = gradeDrained
 	case v.State == Down:
 		g = cmp.Or(v.failure, gradeSilent)
-	case v.State == AtRisk && v.Lossy && v.failure == gradeRecovering:
+	case v.State == AtRisk && v.Lossy && (v.failure == gradeRecovering || v.hasStoppedLosing()):
 		g = gradeMending
 	case v.State == AtRisk && v.Lossy && v.failure == gradeSlow:
 		g = gradeSlow
@@ -68,6 +68,11 @@ func (v *Verdict) grade() gradeSet {
 		g |= unsettled
 	}
 	return g
+}
+
+// hasStoppedLosing reports whether an uplink is lossy only because of connections that have failed some time ago.
+func (v *Verdict) hasStoppedLosing() bool {
+	return v.Measured == Up && !v.Stale && v.Loss == 0 && !v.lossState.since.IsZero()
 }
 
 // combineGrades returns the grade of a service in an uplink. This is the worse of the two, or gradeDrainedDown if one

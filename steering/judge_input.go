@@ -114,8 +114,11 @@ func (in *input) hearsPastLoss(own []Target) bool {
 	return false
 }
 
-// losesPackets reports whether any observer has recently missed a target.
+// losesPackets reports whether a target's uplink is lossy, or any observer has recently missed it.
 func (in *input) losesPackets(t Target) bool {
+	if was := in.Before.verdictOn(in.network, t.Uplink); was != nil && was.Lossy {
+		return true
+	}
 	return slices.ContainsFunc(in.Sheets, func(h Heard) bool {
 		vote, _ := h.voteOn(t.ID)
 		return in.isRecent(&h) && (vote.Silent() || h.Losses.lossOf(t.ID).Again > 0)

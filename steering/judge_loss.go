@@ -40,7 +40,7 @@ const (
 type lossState struct {
 	since        time.Time   // start of the present loss as this node sees it; zero: none
 	highSince    time.Time   // since when the loss has been high enough to move clients; zero: it is not
-	lastLow      time.Time   // last time at which at most one recent try had failed
+	lastLow      time.Time   // last time at which observers had lost at most one recent try
 	lastHigh     time.Time   // last time at which the loss was too high for clients to return
 	ended        []time.Time // ends of earlier losses within relapseWindow
 	ignoredUntil time.Time   // until this time, loss on the uplink moves no clients
@@ -51,7 +51,7 @@ type lossState struct {
 //
 //	lossy before    the observers                                             lossy now
 //	yes             prove within 10 s to have a fault of their own            no
-//	any             are gone                                                  as before
+//	any             are gone, and no witness shows that the line is good      as before
 //	no              lose enough to move clients, and loss is not ignored      yes; if one-sided, after 5 s
 //	yes             lost too much within the last minute                      yes
 //	yes             have lost little for a minute; each earlier loss          no
@@ -61,7 +61,7 @@ func (l lossState) update(is lossSummary, related bool, c clock) lossState {
 	now := c.now
 	l.ended = util.Filter(l.ended, func(at time.Time) bool { return !c.isOlder(at, relapseWindow) })
 	clean := min(maxCleanFor, cleanFor<<min(len(l.ended), 6))
-	if is.failures <= 1 {
+	if is.failures <= 1 && is.observers > 0 {
 		l.lastLow = now
 	}
 	if !is.isLossy(related) {
@@ -73,7 +73,7 @@ func (l lossState) update(is lossSummary, related bool, c clock) lossState {
 	if is.refuted && c.isYounger(l.since, lossRefutedWithin) {
 		l.since = time.Time{}
 	}
-	if is.observers == 0 {
+	if is.observers == 0 && !is.hasGoodLine {
 		return l
 	}
 

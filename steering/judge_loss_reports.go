@@ -17,6 +17,7 @@ type lossSummary struct {
 	recent, minute        float64 // average shares of failed tries, in the last 10 s and in the last 60 s
 	agreed                bool    // there is a quorum of provider groups that see the loss
 	oneSided              bool    // all observers have an upstream in common, which may be the cause
+	hasGoodLine           bool    // no observer is left, but the uplink's own colo loses nothing, neither inside nor to a witness
 	refuted               bool    // no observer is left, and a fault of one explains what it has found
 }
 
@@ -88,7 +89,14 @@ func (j *lossJudge) summarize(u uplinkFamily) (sum lossSummary) {
 	}
 	if sum.observers == 0 {
 		isAtFault := func(c Counted) bool { return c.Fresh && c.explained }
-		return lossSummary{refuted: !isConfirmed && slices.ContainsFunc(j.votesOn(&u.targets[0]), isAtFault)}
+		showsGoodLine := func(c Counted) bool {
+			return c.Fresh && c.Colo == n.ColoName(u.uplink) && reachesWitness(n, j.reports[c.Observer].Sheet)
+		}
+		votes := j.votesOn(&u.targets[0])
+		return lossSummary{
+			refuted:     !isConfirmed && slices.ContainsFunc(votes, isAtFault),
+			hasGoodLine: !isConfirmed && slices.ContainsFunc(votes, showsGoodLine),
+		}
 	}
 
 	sum.recent, sum.minute = sum.recent/float64(sum.observers), sum.minute/float64(sum.observers)

@@ -3,6 +3,8 @@ package steering
 import (
 	"slices"
 	"time"
+
+	"leeward/internal/util"
 )
 
 // This file keeps steering from making an overload worse. Clients that leave a colo add to the load of the next one, so
@@ -99,6 +101,29 @@ func (d *damping) otherColos() (steady, unsteady int) {
 	return steady, unsteady
 }
 
+// keepOutWhilePagesHang makes a target lossy if most votes find a fault, and one finds that some pages never come while
+// others do. That is no overload, and it takes an observer long to find. So it lasts while half of the votes are bad.
+//
+// Needed by: seed_704754
+func keepOutWhilePagesHang(d *damping, v Verdict) Verdict {
+	votes := util.Filter(d.votes, func(c Counted) bool { return c.Fresh && !c.Blind })
+	bad := util.Count(votes, Counted.isBad)
+	isFound := 2*bad > len(votes) && slices.ContainsFunc(votes, Counted.hangsInPart)
+	goesOn := d.before != nil && d.before.pagesHang && 2*bad >= len(votes) && slices.ContainsFunc(votes, Counted.awaitsPage)
+
+	v.pagesHang = len(d.replaced) == 0 && (isFound || goesOn)
+	if !v.pagesHang {
+		return v
+	}
+
+	v.onlyLate = false
+	if v.Measured != Down {
+		v.Measured, v.Lossy, v.failure = AtRisk, true, gradePartial
+		v.Reason = "some pages never come; " + v.Reason
+	}
+	return v
+}
+
 // keepSlowColo lets a colo keep its clients while its pages are slow. They would only make the next colo slow, too.
 // Slow servers leave the answers only if as many others in their colo are well.
 //
@@ -158,4 +183,24 @@ func hasSteadyColo(d *damping, c Counted) bool {
 	}
 	steady, unsteady := d.otherColos()
 	return steady > 0 || unsteady == 0
+}
+
+// allOthersLose ends the ramp of an uplink if many connections fail at all other uplinks. Their loss may be ignored, so
+// the ramp would keep clients on them although their own works.
+//
+// Needed by: second_loss_begins_before_the_move
+func allOthersLose(d *damping) bool {
+	n := d.network
+	if len(d.targets) == 0 || d.isService() || len(n.uplinks) == 1 {
+		return false
+	}
+
+	for u := range n.uplinks {
+		other := d.Before.verdictOn(n, UplinkIndex(u)).forFamily(d.targets[0].target.family())
+		isLosing := other != nil && other.Usable() && !other.lossState.highSince.IsZero()
+		if UplinkIndex(u) != d.uplink && !isLosing {
+			return false
+		}
+	}
+	return true
 }

@@ -47,8 +47,8 @@ func (r Ramp) atTime(c clock) Ramp {
 // expect their commands to work at once.
 func (d *damping) ramp(measured State) Ramp {
 	r := d.rampAfterFailure(measured)
-	if !r.Active() {
-		return r
+	if !r.Active() || (measured == Up && d.rules.rampEnds.any(d)) {
+		return Ramp{}
 	}
 
 	places := d.network.placesOf(d.uplink)

@@ -58,6 +58,7 @@ type rules struct {
 	delays       tests[*improvement]                     // the verdict stays worse
 	falseLoss    tests[*damping]                         // a loss that ends starts no ramp
 	rampVotes    []rule[func(*damping, Counted) bool]    // all must accept a vote for the ramp
+	rampEnds     tests[*damping]                         // a target that is up gets all its clients back at once
 
 	// The same for loss on uplinks.
 	trueLoss    tests[*lossReport]                           // the observer's loss elsewhere is not subtracted
@@ -174,6 +175,7 @@ var allRules = rules{
 		{"missing-vote", holdForMissingVote},
 	},
 	inColos: []rule[func(*damping, Verdict) Verdict]{
+		{"pages-hang", keepOutWhilePagesHang},
 		{"slow-colo-keeps-clients", keepSlowColo},
 		{"overload-stays", keepOverwhelmedColo},
 		{"loss-of-the-line", leaveLossToUplink},
@@ -198,6 +200,9 @@ var allRules = rules{
 	rampVotes: []rule[func(*damping, Counted) bool]{
 		{"ramp-only-after-move", showsReturn},
 		{"all-colos-failed", hasSteadyColo},
+	},
+	rampEnds: tests[*damping]{
+		{"others-lose", allOthersLose},
 	},
 
 	trueLoss: tests[*lossReport]{

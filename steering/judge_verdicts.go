@@ -73,6 +73,7 @@ type Verdict struct {
 	undrained time.Time // recent end of a drain: no earlier ramp of another verdict sends clients here
 
 	onlyLate     bool // it is down because its pages are overdue, or come too late
+	pagesHang    bool // some of its pages never come, see keepOutWhilePagesHang
 	keepsClients bool // it is at risk, but counts as up for the answers, see judge_overload.go
 	overwhelmed  bool // it would be down, see keepOverwhelmedColo
 	passedHere   bool // it is a server that has passed the check of this node at some time
@@ -140,6 +141,9 @@ type Counted struct {
 }
 
 func (c Counted) awaitsPage() bool { return c.Vote.Cause == CauseOverdue }
+
+// hangsInPart reports whether some pages never come, while others do.
+func (c Counted) hangsInPart() bool { return c.Vote.State == VoteLossy && c.awaitsPage() }
 
 func (c Counted) isBad() bool { return c.Vote.State != VoteUp }
 

@@ -68,7 +68,7 @@ type history struct {
 	sameLosses   int           // number of consecutive losses with this failure
 	failedFor    time.Duration // estimated total length of the outages in fallMemory
 	losses       window
-	score        lossScore // stays zero unless rules.scored is set
+	score        lossScore // unless rules.scored is set, only of pages that never come
 	fallMemory   fallMemory
 	outage       *outage // not nil: the check fell with its whole server
 
@@ -76,6 +76,7 @@ type history struct {
 	// which that silence began.
 	silentSince time.Time
 
+	hangs     bool // of an uplink's target: some of its pages never come, see scoreHang
 	sporadic  bool // the last run of failures was too short for an outage
 	presumed  bool // the target is presumed down; only used while there is no vote
 	disputed  bool // the vote is down, but the verdict is not: past falls do not delay the rise
@@ -237,6 +238,7 @@ func (h *history) count(p pendingProbe, now time.Time) {
 
 	switch {
 	case !h.rules.scored:
+		h.scoreHang(p, now)
 	case isLimit:
 		h.score.passes = 0
 	case p.outcome == failed, p.outcome == delayed:
@@ -258,6 +260,22 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	if state, ok := h.nextState(now); ok {
 		h.updateVote(state, now)
 	}
+}
+
+// scoreHang scores the pages of an uplink's target that never come. Each blocks the next request for seconds, so they
+// are too few to show among its counted losses.
+func (h *history) scoreHang(p pendingProbe, now time.Time) {
+	switch {
+	case p.failure == overdue:
+		h.score.lose(h.failures > 3, now)
+	case p.outcome == failed:
+		h.score.passes = 0
+	case h.score.points > 0:
+		h.score.pass(now)
+	default:
+		h.score = lossScore{}
+	}
+	h.hangs = h.score.isLossy() || (h.hangs && h.score.points > 0)
 }
 
 // endLossEarly ends a lossy vote as soon as the loss is over. No client has to be kept away from a witness.
@@ -429,6 +447,9 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 		if h.fallMemory.remembered(now) == 0 {
 			h.failedFor = 0
 		}
+		if !h.voted && h.presumed { // the outage has begun before this history
+			h.failedFor = longestBlip
+		}
 		h.forgiven = h.forgiven && now.Sub(h.fallMemory.last) < h.rules.remember
 		if !h.score.isLossy() { // otherwise its score delays the return of clients
 			h.fallMemory.fall(now)
@@ -463,6 +484,7 @@ func (h *history) wasBlip() bool {
 //
 //	vote                           results                                      detail
 //	up                             fewer than two consecutive failures          none
+//	lossy, on an uplink            some pages never come                        overdue
 //	down, about to change          any                                          none
 //	down                           many consecutive successes                   none: the target works now
 //	lossy                          hardly any recent loss                       none: the target works now
@@ -482,6 +504,8 @@ func (h *history) nextDetail(changed bool) failure {
 	switch {
 	case v.State == steering.VoteUp && h.failures < 2, down && v.Turning:
 		return failure{}
+	case v.State == steering.VoteLossy && h.hangs:
+		return overdue
 	case down && (hasPassedOften || outageHasEnded):
 		return failure{}
 	case v.State == steering.VoteLossy && !changed && h.failures < 2 && h.score.isMending(v.Cause == 0):

@@ -274,7 +274,7 @@ func (w *watch) start(kind probeKind, now time.Time) probe {
 // are not needed if packets are lost, and a server that is slow must get no more work.
 func (w *watch) measuresPages() bool {
 	g := w.pages
-	return g != nil && !g.lineLoss && g.load == light && !w.history.down() && g.running.Load() == nil
+	return g != nil && !g.lineLoss && g.load == light && g.running.Load() == nil
 }
 
 // startRecheck returns the kind of probe that a recheck makes, and whether it asks for a page.
