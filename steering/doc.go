@@ -21,6 +21,7 @@
 //   - A witness is an address outside the network. An observer that reaches no witness and no other host is blind.
 //     One that hears no other node is deaf.
 //   - A service is one address or host of a name, with the check that probes it.
+//   - A server is a service in a colo that has the check of the uplinks, see UplinkCheck.
 //   - The Roster lists all services, and divides them into buckets. A bulletin has an observer's votes on the services
 //     that its sheet leaves out.
 //   - A Reach is a steered RRset, prepared for the choice: its policy, and its records in runs. A run is a sequence of

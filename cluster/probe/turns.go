@@ -22,6 +22,7 @@ const (
 // for two pages in each interval, at even distances. The zero value means that there are no others.
 type Turn struct {
 	Index, Of int
+	Addresses int           // of the server: each node has this many places in a row; 0: one
 	Ahead     time.Duration // the cluster's time minus this host's
 }
 
@@ -52,6 +53,9 @@ func (s *scheduler) takeTurn(w *watch, now time.Time) {
 		return
 	}
 	turn := s.turnOf(w.target)
+	if each := turn.Addresses; each > 1 && !w.check.sparse { // a quick check must stay quick for each address family
+		turn.Index, turn.Of = turn.Index/each, turn.Of/each
+	}
 	cost := 1 + g.redirects // a page takes one turn for each request
 	turn.Index, turn.Of = turn.Index*cost, turn.Of*cost
 	if turn.Of < 2 {

@@ -68,9 +68,10 @@ func (t *turnTable) turnOf(target steering.Target) probe.Turn {
 
 	nodes, server := t.buckets[target.ID.Bucket()], t.sameServer(target)
 	return probe.Turn{
-		Index: int(nodes.earlier)*len(server) + slices.Index(server, target.ID),
-		Of:    int(nodes.others+1) * len(server),
-		Ahead: t.ahead,
+		Index:     int(nodes.earlier)*len(server) + slices.Index(server, target.ID),
+		Of:        int(nodes.others+1) * len(server),
+		Addresses: len(server),
+		Ahead:     t.ahead,
 	}
 }
 
