@@ -316,7 +316,8 @@ func (d *damper) isToldFault(i api.Incident, all []api.Incident, now time.Time, 
 	})
 
 	return d.toldByOther(i, all, sent, func(other *trouble) bool {
-		return hasSpread || t.beganWith(other, window) || other.toldSince(t.down.since)
+		hasRecovered := other.better.After(other.told) // then its message was about an earlier fault
+		return !hasRecovered && (hasSpread || t.beganWith(other, window) || other.toldSince(t.down.since))
 	})
 }
 
@@ -337,7 +338,9 @@ func (d *damper) change(i api.Incident, all []api.Incident, now time.Time, sent 
 		seen.known = seen.known || told == seen.severity
 		n.worse, n.better = told.betterThan(seen.severity), seen.betterThan(told)
 	}
-	if !n.better {
+	if n.better {
+		t.better = now
+	} else {
 		t.asBad = now
 	}
 

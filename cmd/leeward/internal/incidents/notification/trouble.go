@@ -92,6 +92,7 @@ type trouble struct {
 	keys     int           // number of sent keys
 	told     time.Time     // when that number last changed
 	asBad    time.Time     // when the level was last as bad as the target knows it
+	better   time.Time     // when it was last better
 	mended   time.Time     // the last look before the serious failures fell to a new low; see shareMending
 	fewest   int           // that low; each new serious part resets it
 	included time.Time     // when the messages of another incident last stood for this one

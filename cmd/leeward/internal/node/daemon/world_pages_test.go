@@ -75,3 +75,18 @@ func TestWorldPagesOncePerFault(t *testing.T) {
 		})
 	}
 }
+
+// A dead server keeps the incident of its colo open. Its message must not stand for the next colo that fails.
+func TestWorldPagesForASecondColo(t *testing.T) {
+	testenv.Long(t)
+	story := `servers=abc nodes=abc witnesses=wx upstreams=north,east,south policy=nearest check=tcp web=a2
+		5s 0s host a2
+		50s 35s refuse a
+		105s 0s refuse b`
+
+	inWorld(t, mustParse(t, story), 1, func(w *world) {
+		if got := strings.Join(w.pagesUntil(150*time.Second, ""), " "); got != "at-risk moved moved" {
+			t.Errorf("the pages are %q", got)
+		}
+	})
+}
