@@ -128,7 +128,7 @@ func familyReason(view *View, tr *trace) string {
 
 // passedOver explains why the client is not sent to colo, although colo is nearer than the chosen one.
 func (c *ExplainedColo) passedOver(view *View, tr *trace, colo steering.ColoIndex) (steps []string) {
-	runs := util.Filter(tr.set.Reach().Runs(), func(run steering.Run) bool { return run.Colo == colo })
+	runs := rowsOf(view, tr.set.Reach(), colo)
 	if util.Count(runs, tr.hasLeft(view)) == len(runs) {
 		return []string{fmt.Sprintf("%s (%.0f km) is passed over: %s", c.Name, c.Km, tr.cutOff())}
 	}
@@ -197,10 +197,11 @@ func ttlReason(view *View, tr *trace) string {
 		reason += fmt.Sprintf("; no colo is in service (row %d)", tr.choice.Row)
 	}
 
+	reasons := []string{reason}
 	for _, run := range tr.set.Reach().Unsettled(tr.client, view.Verdicts, tr.choice) {
-		reason += "; " + nameOfRun(view, tr, run) + ": " + reasonOf(view, tr, run)
+		reasons = util.AppendNew(reasons, nameOfRun(view, tr, run)+": "+reasonOf(view, tr, run))
 	}
-	return reason
+	return strings.Join(reasons, "; ")
 }
 
 // nameOfRun returns the label of a group of records in explanations: their address if the RRset is steered by address,
@@ -284,19 +285,38 @@ func explainColo(view *View, tr *trace, colo steering.ColoIndex, from steering.L
 		c.Ramp = &ExplainedRamp{Back: back, Slice: int(tr.client.Key.Slice())}
 	}
 
-	for _, run := range set.Reach().Runs() {
-		if run.Colo != colo {
-			continue
-		}
+	for _, run := range util.Filter(set.Reach().Runs(), func(run steering.Run) bool { return run.Colo == colo }) {
+		c.Addresses = append(c.Addresses, addressesIn(set, run)...)
+	}
+
+	for _, run := range rowsOf(view, set.Reach(), colo) {
 		if int(colo) >= len(n.Colos()) && from != (steering.Location{}) {
 			c.Km = kmToAddress(view, set.Reach(), run, from)
 		}
 
 		c.Uplinks = append(c.Uplinks, ExplainedUplink{append([]string{}, n.UpstreamsOf(run.Uplink)...),
 			view.Verdicts.On(set.Reach(), run).State, reasonOf(view, tr, run)})
-		c.Addresses = append(c.Addresses, addressesIn(set, run)...)
 	}
 	return c
+}
+
+// rowsOf returns the runs of a colo that get a row in its explanation. Of the servers in an uplink, that is the best.
+func rowsOf(view *View, reach *steering.Reach, colo steering.ColoIndex) (rows []steering.Run) {
+	for _, run := range util.Filter(reach.Runs(), func(run steering.Run) bool { return run.Colo == colo }) {
+		last := len(rows) - 1
+		switch {
+		case last < 0 || rows[last].Uplink != run.Uplink || reach.ByAddress() || !isServer(reach, run):
+			rows = append(rows, run)
+		case view.Verdicts.On(reach, run).State < view.Verdicts.On(reach, rows[last]).State:
+			rows[last] = run
+		}
+	}
+	return rows
+}
+
+// isServer reports whether a run has a service with the check of the uplinks.
+func isServer(reach *steering.Reach, run steering.Run) bool {
+	return run.Service() != 0 && reach.ServiceOf(run).Check == steering.UplinkCheck
 }
 
 // kmToAddress returns the distance in kilometres to the address or host in run, or 0 if its location is not known.
@@ -331,7 +351,7 @@ func reasonOf(view *View, tr *trace, run steering.Run) string {
 func isOfServer(view *View, tr *trace, run steering.Run) bool {
 	reach, v := tr.set.Reach(), view.Verdicts
 	id := run.Server()
-	if run.Service() != 0 && new(reach.ServiceOf(run)).IsServer() {
+	if isServer(reach, run) {
 		id = run.Service()
 	}
 	return id != 0 && v.On(reach, run) == v.OfService(id)

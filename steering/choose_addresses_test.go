@@ -258,7 +258,8 @@ func TestCount(t *testing.T) {
 func twoEach(n *Network) (list []netip.Addr) {
 	for _, u := range n.uplinks {
 		a := u.Prefixes[0].Addr().As4()
-		list = append(list, netip.AddrFrom4([4]byte{a[0], a[1], a[2], 100}), netip.AddrFrom4([4]byte{a[0], a[1], a[2], 101}))
+		first := netip.AddrFrom4([4]byte{a[0], a[1], a[2], 100})
+		list = append(list, first, first.Next())
 	}
 	return list
 }

@@ -195,7 +195,7 @@ func (r *Reach) checkServers(all []netip.Addr) {
 			continue
 		}
 		if s, ok := r.serverOf(r.network, run, a.addr, all); ok {
-			run.service, r.services[i] = s.ID, s
+			run.service, run.server, r.services[i] = s.ID, 0, s
 		}
 	}
 }
@@ -230,6 +230,9 @@ func (n *Network) reachOf(name string, list []endpoint, p *Policy) (order []int,
 			To:      uint16(i + 1),
 			service: s.ID,
 		})
+		if s.Check == "" && n.Probes(e.addr) {
+			reach.runs[i].server = n.server(n.UplinkOf(e.addr), e.addr).ID
+		}
 
 		reach.services, reach.addresses = append(reach.services, s), append(reach.addresses, a)
 		reach.locates = reach.locates || p.Kind == PolicyNearest && int(colos[at]) >= len(n.colos)
@@ -274,7 +277,8 @@ func (n *Network) ReachOfBoth(name string, addrs [2][]netip.Addr, p *Policy) (or
 
 	for f := range addrs {
 		if reach[f] == nil && reach[1-f] != nil && len(addrs[f]) > 0 {
-			order[f], reach[f] = n.reachInColos(rrset{addrs: addrs[f], areServers: areServers, otherSteered: true}, p)
+			set := rrset{addrs: addrs[f], areServers: areServers, otherSteered: true}
+			order[f], reach[f] = n.reachInColos(set, p)
 		}
 	}
 

@@ -159,7 +159,8 @@ func TestReach(t *testing.T) {
 		want  string // the order of the records, then the runs, then the results of Outside and Spans
 	}{
 		{"10.0.0.1 10.1.0.1", "[0 1] a/north[0,1) b/east[1,2) outside 0 spans true"},
-		{"192.0.2.1 10.1.0.3 10.0.1.3 10.0.0.2 10.0.1.2", "[3 2 4 1 0] a/north[0,1) a/south[1,3) b/east[3,4) outside 1 spans true"},
+		{"192.0.2.1 10.1.0.3 10.0.1.3 10.0.0.2 10.0.1.2",
+			"[3 2 4 1 0] a/north[0,1) a/south[1,3) b/east[3,4) outside 1 spans true"},
 		{"10.1.0.1 10.0.1.3 10.0.1.2", "[1 2 0] a/south[0,1) a/south[1,2) b/east[2,3) outside 0 spans true"},
 		{"10.0.0.1 10.0.0.2", "[0 1] a/north[0,1) a/north[1,2) outside 0 spans false"},
 		{"10.0.0.2 10.0.0.3", "not steered"},

@@ -132,6 +132,8 @@ func (d *damping) measure() Verdict {
 		return d.last()
 	case len(d.targets) == 0:
 		return d.unknown("no probe address is configured")
+	case d.targets[0].target.IsServer():
+		return d.unknown("not watched: no probe has passed yet")
 	default:
 		return d.unknown(noVoteYet)
 	}
@@ -152,6 +154,7 @@ func (d *damping) concluded() Verdict {
 		v.failure = r.apply(d, v.failure)
 	}
 	v.Reason += d.describeReplaced()
+	v.replaced = d.replaced
 	for i := 0; i < len(d.rules.inColos) && d.uplink != NoUplink; i++ {
 		v = d.rules.inColos[i].apply(d, v)
 	}
@@ -190,6 +193,7 @@ func (d *damping) repeat(past pastVerdict) Verdict {
 		v.accusers, v.confirmed = before.accusers, before.confirmed
 		v.answers, v.inherited = before.answers, before.inherited
 		v.failure, v.keepsClients = before.failure, before.keepsClients
+		v.replaced = before.replaced
 		v.Lossy = before.Lossy && v.Measured == AtRisk && before.failure != 0
 	}
 	return v

@@ -29,7 +29,8 @@ func (in *input) inheritedVerdicts() map[TargetID]*Verdict {
 	heirs := map[TargetID]*Verdict{}
 	for e, verdict := range gone {
 		for _, s := range roster.with(e) {
-			isDeadServer := s.IsServer() && verdict.Measured == Down // it will get no vote until it passes
+			// The failure of another check may be the work of a firewall, and no vote would end it.
+			isDeadServer := s.IsServer() && verdict.Measured == Down && in.Before.listed(verdict.former).IsServer()
 			if (s.byAddress || isDeadServer) && in.Before.OfService(s.ID) == nil {
 				heirs[s.ID] = verdict
 			}

@@ -17,7 +17,7 @@ type lossSummary struct {
 	recent, minute        float64 // average shares of failed tries, in the last 10 s and in the last 60 s
 	agreed                bool    // there is a quorum of provider groups that see the loss
 	oneSided              bool    // all observers have an upstream in common, which may be the cause
-	hasGoodLine           bool    // no observer is left, but the uplink's own colo loses nothing, neither inside nor to a witness
+	hasGoodLine           bool    // no observer is left, and its own colo loses nothing inside or to a witness
 	refuted               bool    // no observer is left, and a fault of one explains what it has found
 }
 

@@ -14,6 +14,7 @@ import (
 type coloHealth struct {
 	well, troubled int  // how many are up, and how many are slow or fail in part
 	isChecked      bool // there is a verdict
+	isUsable       bool // one of them gets clients
 	isSteady       bool // one of them has kept its clients for some time
 }
 
@@ -33,6 +34,7 @@ func (h *coloHealth) add(v *Verdict, at clock) {
 
 	hasClientsBack := !v.Ramp.Active() && !at.isYounger(v.recovered, crowdLeavesIn)
 	h.isChecked = true
+	h.isUsable = h.isUsable || v.Usable()
 	h.isSteady = h.isSteady || (v.Usable() && !v.overwhelmed && hasClientsBack)
 	switch {
 	case v.State == Up:
@@ -41,6 +43,8 @@ func (h *coloHealth) add(v *Verdict, at clock) {
 		h.troubled++
 	}
 }
+
+func (h *coloHealth) isOut() bool { return h.isChecked && !h.isUsable }
 
 func (h *coloHealth) hasLostClients() bool { return h.isChecked && !h.isSteady }
 
@@ -66,22 +70,35 @@ func (in *input) healthOfColos(of checkedFamily) []coloHealth {
 	return list
 }
 
-// isMinority reports whether a troubled service has at least as many neighbours that are well as the colo has troubled
-// services of its check. These can then take its clients.
-func (d *damping) isMinority() bool {
+// neighbours counts the other services of the check in the colo that are well, and those that are troubled.
+func (d *damping) neighbours() (well, troubled int) {
 	if !d.isService() {
-		return false
+		return 0, 0
 	}
 
 	t := d.targets[0].target
 	colo := d.healthOfColos(checkedFamily{t.Check, t.family()})[d.network.coloOf[d.uplink]]
 	var own coloHealth
 	own.add(d.Before.OfService(t.ID), d.clock)
-	return colo.troubled-own.troubled < colo.well-own.well
+	return colo.well - own.well, colo.troubled - own.troubled
 }
 
-// otherColos counts the other colos that have kept their clients, and those that have not.
-func (d *damping) otherColos() (steady, unsteady int) {
+// isMinority reports whether a troubled service has at least as many neighbours that are well as the colo has troubled
+// services of its check. These can then take its clients.
+func (d *damping) isMinority() bool {
+	well, troubled := d.neighbours()
+	return troubled < well
+}
+
+// hasLeftClientsToNeighbours reports whether a service was down already, while another in its colo is well.
+func (d *damping) hasLeftClientsToNeighbours() bool {
+	well, _ := d.neighbours()
+	return well > 0 && d.before != nil && d.before.Measured == Down
+}
+
+// otherColos returns the other colos that have kept their clients, and those that have not. out has those of the latter
+// that get no clients of others either.
+func (d *damping) otherColos() (steady, unsteady, out []ColoIndex) {
 	t := d.targets[0].target
 	uplinks := d.healthOfColos(checkedFamily{"", t.family()})
 	services := uplinks
@@ -89,16 +106,29 @@ func (d *damping) otherColos() (steady, unsteady int) {
 		services = d.healthOfColos(checkedFamily{t.Check, t.family()})
 	}
 
-	for c := range uplinks {
-		switch {
-		case ColoIndex(c) == d.network.coloOf[d.uplink]:
+	for i := range uplinks {
+		switch c := ColoIndex(i); {
+		case c == d.network.coloOf[d.uplink]:
+		case uplinks[c].isOut(), services[c].isOut():
+			unsteady, out = append(unsteady, c), append(out, c)
 		case uplinks[c].hasLostClients(), services[c].hasLostClients():
-			unsteady++
+			unsteady = append(unsteady, c)
 		default:
-			steady++
+			steady = append(steady, c)
 		}
 	}
-	return steady, unsteady
+	return steady, unsteady, out
+}
+
+// hasInherited reports whether this is the nearest colo in service to one that has lost its clients, or would.
+func (d *damping) hasInherited() bool {
+	n := d.network
+	_, unsteady, out := d.otherColos()
+	return slices.ContainsFunc(unsteady, func(from ColoIndex) bool {
+		order := n.Nearest(n.colos[from].Location)
+		next := slices.IndexFunc(order, func(c ColoIndex) bool { return c != from && !slices.Contains(out, c) })
+		return order[next] == n.coloOf[d.uplink]
+	})
 }
 
 // keepOutWhilePagesHang makes a target lossy if most votes find a fault, and one finds that some pages never come while
@@ -109,9 +139,10 @@ func keepOutWhilePagesHang(d *damping, v Verdict) Verdict {
 	votes := util.Filter(d.votes, func(c Counted) bool { return c.Fresh && !c.Blind })
 	bad := util.Count(votes, Counted.isBad)
 	isFound := 2*bad > len(votes) && slices.ContainsFunc(votes, Counted.hangsInPart)
-	goesOn := d.before != nil && d.before.pagesHang && 2*bad >= len(votes) && slices.ContainsFunc(votes, Counted.awaitsPage)
+	wasFound := d.before != nil && d.before.pagesHang
+	goesOn := 2*bad >= len(votes) && slices.ContainsFunc(votes, Counted.awaitsPage)
 
-	v.pagesHang = len(d.replaced) == 0 && (isFound || goesOn)
+	v.pagesHang = len(d.replaced) == 0 && (isFound || (wasFound && goesOn))
 	if !v.pagesHang {
 		return v
 	}
@@ -136,15 +167,12 @@ func keepSlowColo(d *damping, v Verdict) Verdict {
 	return v
 }
 
-// keepOverwhelmedColo counts a colo as slow if its pages are overdue or come after 10 s, while it may have the clients
-// of another. Otherwise the crowd would topple one colo after the other.
+// keepOverwhelmedColo counts a colo as slow if its pages are overdue or come after 10 s, while it has the clients of
+// another. Otherwise the crowd would topple one colo after the other.
 //
 // Needed by: TestOverloadIsNotPassedOn
 func keepOverwhelmedColo(d *damping, v Verdict) Verdict {
-	if v.Measured != Down || !v.onlyLate || d.isMinority() {
-		return v
-	}
-	if _, unsteady := d.otherColos(); unsteady == 0 {
+	if v.Measured != Down || !v.onlyLate || d.isMinority() || d.hasLeftClientsToNeighbours() || !d.hasInherited() {
 		return v
 	}
 
@@ -165,7 +193,8 @@ func leaveLossToUplink(d *damping, v Verdict) Verdict {
 
 	d.clock.mayChangeAnyTime()
 	losesTries := func(t Target) bool {
-		return slices.ContainsFunc(d.Sheets, func(h Heard) bool { return d.isFresh(&h) && h.Losses.lossOf(t.ID).Again > 0 })
+		reportsLoss := func(h Heard) bool { return d.isFresh(&h) && h.Losses.lossOf(t.ID).Again > 0 }
+		return slices.ContainsFunc(d.Sheets, reportsLoss)
 	}
 	if slices.ContainsFunc(targetsOf(d.network, d.uplink), losesTries) && !d.isMinority() {
 		v.Lossy, v.keepsClients = false, true
@@ -181,8 +210,8 @@ func hasSteadyColo(d *damping, c Counted) bool {
 	if d.uplink == NoUplink || !c.Vote.Rose || c.Vote.Falls > 1 {
 		return true
 	}
-	steady, unsteady := d.otherColos()
-	return steady > 0 || unsteady == 0
+	steady, unsteady, _ := d.otherColos()
+	return len(steady) > 0 || len(unsteady) == 0
 }
 
 // allOthersLose ends the ramp of an uplink if many connections fail at all other uplinks. Their loss may be ignored, so

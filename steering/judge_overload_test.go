@@ -32,6 +32,16 @@ func TestSlowColoKeepsItsClients(t *testing.T) {
 func TestColoThatFailsItsVisitorsIsLeft(t *testing.T) {
 	eachCheck(t, func(f *farm) {
 		f.set(latePages, "10.0.0.1", "10.0.0.2", "10.0.0.3").run(3).gives("www", "10.1.0.1")
+
+		// Its clients return gradually.
+		f.run(20).set(Vote{}, "10.0.0.1", "10.0.0.2", "10.0.0.3").run(3).gives("www", "10.1.0.1")
+	})
+}
+
+func TestDistantFailureKeepsNobodyInAColoThatFails(t *testing.T) {
+	eachCheck(t, func(f *farm) {
+		f.set(silent, "10.3.0.1").run(3)
+		f.set(latePages, "10.0.0.1", "10.0.0.2", "10.0.0.3").run(3).gives("www", "10.1.0.1")
 	})
 }
 
@@ -42,6 +52,13 @@ func TestOverloadIsNotPassedOn(t *testing.T) {
 
 		// No page at all is a failure of its own.
 		f.set(silent, "10.1.0.1").run(3).gives("www", "10.2.0.1")
+	})
+}
+
+func TestLeavingColoBringsNoFailingServerBack(t *testing.T) {
+	eachCheck(t, func(f *farm) {
+		f.set(latePages, "10.0.0.2", "10.0.0.3").run(3).gives("www", "10.0.0.1")
+		f.set(silent, "10.1.0.1", "10.2.0.1").run(3).gives("www", "10.0.0.1")
 	})
 }
 

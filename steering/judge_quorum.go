@@ -240,6 +240,7 @@ const oneGroup = "one provider group cannot tell whether the colo or its own ups
 // quorumMemory is what the third stage remembers about a verdict.
 type quorumMemory struct {
 	confirmed []confirmation // of the targets that are down
+	replaced  []Target       // of an uplink, see besideServers
 	accusers  []string       // the observers whose votes have taken it down
 	newVoters time.Time      // see lastNewVoters
 }

@@ -69,6 +69,7 @@ func (d *damping) ramp(measured State) Ramp {
 //	down, or unknown    any                    none
 //	up or at risk       yes                    the same ramp, until it ends
 //	up or at risk       no, and it was lossy   from now, for Facts.Ramp; judgeLoss ends it if the loss goes on
+//	up or at risk       no, and too slow       the same, for a colo that has been down by late pages for a while
 //	up                  no                     the ramp of the target whose ramp ends last
 //	at risk             no                     none
 func (d *damping) rampAfterFailure(measured State) (last Ramp) {
@@ -80,7 +81,8 @@ func (d *damping) rampAfterFailure(measured State) (last Ramp) {
 		return r
 	}
 
-	if before.Lossy && !d.rules.falseLoss.any(d) {
+	wasLeftAsSlow := d.uplink != NoUplink && before.onlyLate && before.isSettled(d.clock)
+	if wasLeftAsSlow || (before.Lossy && !d.rules.falseLoss.any(d)) {
 		return Ramp{Start: d.Now, End: d.Now.Add(d.Ramp)}
 	}
 	if measured != Up {
@@ -119,6 +121,8 @@ func showsReturn(d *damping, c Counted) bool {
 	switch {
 	case before == nil:
 		return true
+	case before.keepsClients:
+		return false
 	case before.Measured == Down || isOwn:
 		wasBrief := isOwn && d.clock.isYounger(before.measuredSince, tieDelay)
 		return c.Vote.Rose && before.Measured > Up && !wasBrief

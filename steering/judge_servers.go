@@ -60,29 +60,39 @@ func (q *quorums) serversFound() map[UplinkIndex][]targetVerdict {
 	return found
 }
 
-// besideServers returns the quorum on an uplink without the failures of single servers.
+// besideServers returns the quorum on an uplink without the failures of single servers. A target that fails goes on
+// counting as a server when its records are removed. The first row that fits applies:
 //
-//	a target of the uplink   another server or target of its family   the target
-//	is no server             any                                      counts
-//	is a server              does no better                           counts
-//	is a server              does better                              is replaced by the best of these
+//	a target      the others of its uplink and family                       the target
+//	is no server  any                                                       counts
+//	is a server   have targets that are no servers, and all these are down  does not count
+//	is a server   do no better                                              counts
+//	is a server   do better                                                 is replaced by the best of them
 func (q quorum) besideServers(servers []targetVerdict) quorum {
 	if len(servers) == 0 {
 		return q
 	}
 
 	all := q.found
+	isServer := func(t targetVerdict) bool {
+		isItself := func(s targetVerdict) bool { return s.target.ID == t.target.ID|serviceBit }
+		wasServer := q.before != nil && slices.Contains(q.before.replaced, t.target) && t.state != Up
+		return wasServer || slices.ContainsFunc(servers, isItself)
+	}
+
 	q.found = nil
 	for _, t := range all {
-		isItself := func(s targetVerdict) bool { return s.target.ID == t.target.ID|serviceBit }
-		if !slices.ContainsFunc(servers, isItself) {
+		if !isServer(t) {
 			q.found = append(q.found, t)
 			continue
 		}
 
-		others := util.Filter(servers, func(s targetVerdict) bool {
-			return !isItself(s) && s.target.family() == t.target.family()
-		})
+		pages := util.Filter(all, func(p targetVerdict) bool { return !isServer(p) && p.isBeside(&t) })
+		if len(pages) > 0 && !slices.ContainsFunc(pages, func(p targetVerdict) bool { return p.state != Down }) {
+			continue
+		}
+
+		others := util.Filter(servers, func(s targetVerdict) bool { return s.isBeside(&t) })
 		better := util.Filter(slices.Concat(all, others), t.isOutdoneBy)
 		if slices.ContainsFunc(others, targetVerdict.isClean) {
 			q.ownLoss = append(q.ownLoss, t.target.ID)
@@ -100,12 +110,16 @@ func (q quorum) besideServers(servers []targetVerdict) quorum {
 	return q
 }
 
+// isBeside reports whether two targets of an uplink are different addresses of one family.
+func (t *targetVerdict) isBeside(other *targetVerdict) bool {
+	return t.target.Addr != other.target.Addr && t.target.family() == other.target.family()
+}
+
 // isOutdoneBy reports whether another target does better, also for an observer that finds this one failing. Otherwise
 // only nodes with a better path may have probed it.
 func (t *targetVerdict) isOutdoneBy(other targetVerdict) bool {
 	doesBetter := func(c Counted) bool { return c.Vote.State < voteOf(t.counted, c.Observer).Vote.State }
-	isComparable := other.target.family() == t.target.family()
-	return isComparable && other.state < t.state && slices.ContainsFunc(other.counted, doesBetter)
+	return other.isBeside(t) && other.state < t.state && slices.ContainsFunc(other.counted, doesBetter)
 }
 
 // isClean reports whether most observers have lost no probes to a target lately.
@@ -178,14 +192,30 @@ func (v *Verdicts) uplinksWithout(lost []Place) (list []UplinkIndex) {
 // answers reports whether probes show that a target answers.
 func (s State) answers() bool { return s == Up || s == AtRisk }
 
-// HasPassed reports whether a server has ever passed the check of this node.
-func (v *Verdicts) HasPassed(id TargetID) bool {
-	verdict := v.OfService(id)
-	return verdict != nil && verdict.passedHere
+// HasPassed reports whether a server of n has ever passed the check of this node. An earlier check of the same port
+// counts, too, because no firewall was in its way.
+func (v *Verdicts) HasPassed(n *Network, t Target) bool {
+	if verdict := v.OfService(t.ID); verdict != nil {
+		return verdict.passedHere
+	}
+
+	hasPassed := func(s *Service) bool { return s.IsServer() && v.OfService(s.ID).passedHere }
+	return slices.ContainsFunc(v.ServicesAt(PlaceOfAddress(t.Addr)), hasPassed) && v.network.check.Port == n.check.Port
 }
 
 // IsUnwatched reports whether a service is a server that has passed the check of no node. It stays in the answers.
 func (v *Verdicts) IsUnwatched(id TargetID) bool {
 	s := v.listed(id)
-	return s != nil && s.IsServer() && !s.probed && s.Measured == Unknown
+	return s != nil && s.isUnwatched()
+}
+
+func (s *ServiceVerdict) isUnwatched() bool {
+	return s.IsServer() && !s.probed && s.Measured == Unknown
+}
+
+// assumeDown gives a service the verdict that its failure would cause. Nobody notices that of an unwatched server.
+func (s *ServiceVerdict) assumeDown() {
+	if !s.isUnwatched() {
+		s.Verdict = s.assumedDown()
+	}
 }

@@ -53,7 +53,8 @@ func newFarm(t *testing.T) *farm {
 		t.Fatal(err)
 	}
 
-	f := &farm{T: t, n: n, now: testNow, names: map[string]farmName{}, votes: map[string]Vote{}, losses: map[string]Loss{}}
+	f := &farm{T: t, n: n, now: testNow, names: map[string]farmName{}}
+	f.votes, f.losses = map[string]Vote{}, map[string]Loss{}
 	f.add("apex", "10.0.0.1"+otherColos, "")
 	return f
 }
@@ -192,10 +193,16 @@ func TestServerWithoutVotesIsServed(t *testing.T) {
 	f := newFarm(t).add("www", threeInA, "").set(notProbing, "10.0.0.2", "10.0.0.3").run(30)
 	f.gives("www", "10.0.0.1 10.0.0.2 10.0.0.3")
 
-	hidden := f.n.server(0, netip.MustParseAddr("10.0.0.2")).ID
-	if count, _ := f.v.Unprobed(f.now); count > 0 || !f.v.IsUnwatched(hidden) || f.v.HasPassed(hidden) {
-		t.Errorf("%d unprobed, unwatched %t, passed %t", count, f.v.IsUnwatched(hidden), f.v.HasPassed(hidden))
+	hidden := f.n.server(0, netip.MustParseAddr("10.0.0.2"))
+	isUnwatched, hasPassed := f.v.IsUnwatched(hidden.ID), f.v.HasPassed(f.n, hidden.Target)
+	if count, _ := f.v.Unprobed(f.now); count > 0 || !isUnwatched || hasPassed {
+		t.Errorf("%d unprobed, unwatched %t, passed %t", count, isUnwatched, hasPassed)
 	}
+
+	calm := f.v
+	f.v = calm.SupposePlaces([]Place{"address:10.0.0.2"}, nil)
+	f.gives("www", "10.0.0.1 10.0.0.2 10.0.0.3")
+	f.v = calm
 
 	// It is no proof that the uplink works.
 	f.set(silent, "10.0.0.1").run(1).gives("www", "10.1.0.1").uplinkIs(Down)
@@ -212,7 +219,7 @@ func TestPassedServersAreRemembered(t *testing.T) {
 	f := newFarm(t).add("www", threeInA, "").set(notProbing, "ns-b 10.0.0.3").run(2)
 	recalled := Recall(f.n, f.services, f.v.Remember())
 	for addr, want := range map[string]bool{"10.0.0.2": true, "10.0.0.3": false} {
-		if got := recalled.HasPassed(f.n.server(0, netip.MustParseAddr(addr)).ID); got != want {
+		if got := recalled.HasPassed(f.n, f.n.server(0, netip.MustParseAddr(addr)).Target); got != want {
 			t.Errorf("%s has passed: %t", addr, got)
 		}
 	}
@@ -263,4 +270,39 @@ func TestLossOfAllServersIsTheUplinks(t *testing.T) {
 func TestLossBesideADeadTargetMovesClients(t *testing.T) {
 	f := newFarm(t).add("www", threeInA, "").run(2)
 	f.set(silent, "10.0.0.1").set(lossyVote, "10.0.0.2", "10.0.0.3").run(10).gives("www", "10.1.0.1")
+}
+
+func TestHealthPageBesideAProbedServer(t *testing.T) {
+	f := newFarm(t)
+	colos := slices.Clone(f.n.colos)
+	colos[0].Uplinks[0].Probe = addrs("10.0.0.1", "10.0.0.9")
+	f.n, _ = NewNetwork(colos, f.n.check)
+
+	f.add("www", threeInA, "").run(2)
+	f.set(silent, "10.0.0.9").run(1).gives("www", "10.1.0.1").uplinkIs(Down)
+}
+
+func TestDeadServerWithoutRecordsIsNoHealthPage(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "").run(2)
+	f.set(silent, "10.0.0.1").run(2)
+
+	f.services = nil
+	f.add("www", "10.0.0.2 10.0.0.3"+otherColos, "").run(3).gives("www", "10.0.0.2 10.0.0.3")
+}
+
+func TestServerHasPassedAnotherCheckOfItsPort(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "").run(2)
+	for port, want := range map[uint16]bool{443: true, 8443: false} {
+		next, _ := NewNetwork(f.n.colos, Check{Type: CheckHTTPS, Port: port})
+		if got := f.v.HasPassed(next, next.server(0, netip.MustParseAddr("10.0.0.2")).Target); got != want {
+			t.Errorf("port %d: %t", port, got)
+		}
+	}
+}
+
+func TestServerInheritsNoFailureOfAnotherCheck(t *testing.T) {
+	f := newFarm(t).add("www", threeInA, "check=http://").set(silent, "10.0.0.2").run(3)
+
+	f.services = nil
+	f.add("www", threeInA, "").set(notProbing, "10.0.0.2").run(3).gives("www", "10.0.0.1 10.0.0.2 10.0.0.3")
 }

@@ -501,7 +501,9 @@ func beginsWith(list []ServiceVerdict, id TargetID) bool { return len(list) > 0 
 // Unprobed counts the checked services on which no node has voted since a time, and returns one as an example. It omits
 // hosts without an address, which have nothing to probe, and servers that are not watched.
 func (v *Verdicts) Unprobed(since time.Time) (count int, example Service) {
-	probed := func(s *Service) bool { return s.Check != "" && v.flaws[s.ID]&NoAddress == 0 && !v.IsUnwatched(s.ID) }
+	probed := func(s *Service) bool {
+		return s.Check != "" && v.flaws[s.ID]&NoAddress == 0 && !v.IsUnwatched(s.ID)
+	}
 	lacksVote := func(v *Verdict) bool {
 		hasNeverHadOne := v.Measured == Unknown && v.Since.Before(since)
 		hasLostAll := v.Stale && v.Seen.Before(since)
@@ -550,7 +552,7 @@ func (v *Verdicts) SupposePlaces(down, drained []Place) *Verdicts {
 
 	w := *v
 	w.Services = slices.Clone(v.Services)
-	w.changeServices(down, func(s *ServiceVerdict) { s.Verdict = s.assumedDown() })
+	w.changeServices(down, (*ServiceVerdict).assumeDown)
 	w.changeServices(drained, func(s *ServiceVerdict) { s.drain() })
 	return w.Suppose(v.uplinksWithout(down), nil)
 }

@@ -124,7 +124,8 @@ func findUnreliable(observers []observer, blind map[string]bool, connected bool)
 				for _, vote := range votes {
 					lostFamily[observed{name, vote.Target}] = rule
 				}
-				for _, s := range util.Filter(o.in.index.roster.servers, func(s *Service) bool { return s.family() == family(f) }) {
+				isOfFamily := func(s *Service) bool { return s.family() == family(f) }
+				for _, s := range util.Filter(o.in.index.roster.servers, isOfFamily) {
 					lostFamily[observed{name, s.ID}] = rule
 				}
 			}

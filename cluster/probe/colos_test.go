@@ -78,7 +78,7 @@ func (c colo) node(i int) *Prober {
 		CheckOf:  new(steering.Network).CheckOf,
 		Turn:     func(steering.Target) Turn { return Turn{Index: i, Of: c.nodes} },
 		Doubtful: func(steering.TargetID) bool { return c.isDoubtful },
-		Passed:   func(steering.TargetID) bool { return c.hasPassed },
+		Passed:   func(steering.Target) bool { return c.hasPassed },
 	})
 	return p
 }

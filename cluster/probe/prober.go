@@ -127,7 +127,7 @@ type Assignment struct {
 	Lossy func(steering.Target) bool
 	// Passed reports whether a server has passed this node's probes before, as in an earlier process. Until it has, its
 	// failures get no vote, see steering.UplinkCheck. Passed may be nil.
-	Passed func(steering.TargetID) bool
+	Passed func(steering.Target) bool
 	// Owners lists the owners of each service. "" is the operator, and services with no other owner may be omitted. If
 	// probes must wait, owners take turns. A service with several owners gets the best pace among them.
 	Owners map[steering.TargetID][]string
@@ -183,7 +183,7 @@ func (p *Prober) Assign(a Assignment) {
 			w = p.newWatch(t, c, a.Down != nil && a.Down(t.ID))
 			w.own, w.near = slices.Contains(a.Own, t.Addr), slices.Contains(a.Near, t.Addr)
 			w.behindNAT = w.own && a.BehindNAT
-			isUnproven := t.Check == steering.UplinkCheck && (a.Passed == nil || !a.Passed(t.ID))
+			isUnproven := t.Check == steering.UplinkCheck && (a.Passed == nil || !a.Passed(t))
 			w.unproven.Store(isUnproven)
 
 			before, troubled := found[t.Addr]

@@ -328,8 +328,8 @@ func (o *outage) listUnresolved() string {
 func (o *outage) openNames(these func(p *trouble) bool) (list []string) {
 	for _, p := range o.main {
 		if p.open && these(p) {
-			list = append(list,
-				strings.Replace(strings.Replace(p.on, ManyAddresses, "a group of addresses", 1), ":", " ", 1))
+			kind, name, _ := strings.Cut(strings.Replace(p.on, ManyAddresses, "a group of addresses", 1), ":")
+			list = append(list, strings.TrimSpace(subjectOf(Cause{Kind: kind, Name: name})))
 		}
 	}
 	return list

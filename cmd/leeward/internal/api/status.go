@@ -25,7 +25,7 @@ type Status struct {
 	Colos         []Colo         `json:"colos"`          // in the order of the configuration
 	Upstreams     []Upstream     `json:"upstreams"`
 	Members       []Member       `json:"members"`  // nodes of the cluster, this one included
-	Services      []Service      `json:"services"` // servers in colos, and addresses probed for check= policies; of more than 1000, the worst 100
+	Services      []Service      `json:"services"` // servers, and addresses of checks; above 1000, the worst 100
 	Zones         []Zone         `json:"zones"`
 	Overrides     []Override     `json:"overrides"`                // drains in force, and planned ones
 	Challenges    []Challenge    `json:"challenges"`               // ACME challenges in force

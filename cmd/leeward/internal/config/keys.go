@@ -505,8 +505,8 @@ func checkKeys() []key {
 		{name: "interval", kind: duration(100*time.Millisecond, time.Hour), fallback: "1s",
 			description: "time between probes of an address"},
 		{name: "timeout", kind: duration(time.Millisecond, 10*time.Second), fallback: "500ms",
-			description: "time limit of a probe, at most ten intervals. http and https have it for the page, and up to " +
-				"2s of it to connect. The default is 2s for a page, and 5s for exec"},
+			description: "time limit of a probe, at most ten intervals. http and https have it for the page, " +
+				"and up to 2s of it to connect. The default is 2s for a page, and 5s for exec"},
 		{name: "fall", kind: integer(1, 1000), fallback: int64(6),
 			description: "consecutive failures until an address is down"},
 		{name: "rise", kind: integer(1, 1000), fallback: int64(5),

@@ -78,7 +78,7 @@ func newIndex(f Facts) *index {
 		}
 	}
 
-	for g := range (effect.Facts{View: f.View, Groups: f.Groups}).Sites() {
+	for g := range f.Groups {
 		if level, _ := effect.Level(f.View, g, nil); level == api.EffectDown {
 			x.downNow += len(g.Names)
 		} else {

@@ -720,7 +720,8 @@ func (r *referee) calm() bool {
 
 // isPermanent reports whether a problem in status has a cause that this world never removes.
 func (r *referee) isPermanent(problem string) bool {
-	if slices.ContainsFunc(r.hidden, func(name string) bool { return strings.Contains(problem, webAddr(name).String()) }) {
+	isNamed := func(name string) bool { return strings.Contains(problem, webAddr(name).String()) }
+	if slices.ContainsFunc(r.hidden, isNamed) {
 		return true
 	}
 	return strings.HasPrefix(problem, "no node has a result") && !strings.ContainsAny(r.setup.nodes, r.ipv6) ||

@@ -223,7 +223,7 @@ func reportUnwatched(f *api.Findings, v *steering.Verdicts, since time.Time) {
 
 	slices.SortFunc(addrs, netip.Addr.Compare)
 	f.Note("served, but not watched: %s. The check of the uplinks has never passed there: "+
-		"let the name servers through the firewall, or remove the records of a dead server",
+		"test them yourself, and let the name servers through the firewall",
 		util.FirstFew(util.Map(addrs, netip.Addr.String), 5, ", "))
 }
 

@@ -169,7 +169,7 @@ func (m *Monitor) assign(services []steering.Service, hosts *dnsserver.Hosts, al
 			}
 			return m.Verdicts().WasLossy(t)
 		},
-		Passed:    func(id steering.TargetID) bool { return m.Verdicts().HasPassed(id) },
+		Passed:    func(t steering.Target) bool { return m.Verdicts().HasPassed(network, t) },
 		BehindNAT: m.in.Config.IsBehindNAT(),
 		Own:       m.own,
 		Near:      m.nearAddresses(),
