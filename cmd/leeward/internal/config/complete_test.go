@@ -29,6 +29,9 @@ func TestCheckDefaults(t *testing.T) {
 	} {
 		c, _ := mustLoad(t, "leeward.yaml", "zones: {directory: z}\ncheck: "+tt.check+"\n", nil)
 		tt.want.Interval, tt.want.Timeout, tt.want.Fall, tt.want.Rise = time.Second, 500*time.Millisecond, 6, 5
+		if tt.want.Path != "" {
+			tt.want.PageTimeout = 2 * time.Second
+		}
 		if !reflect.DeepEqual(c.Check, tt.want) {
 			t.Errorf("%s: got %+v, want %+v", tt.check, c.Check, tt.want)
 		}
