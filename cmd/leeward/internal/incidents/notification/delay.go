@@ -198,7 +198,7 @@ func (d *damper) measure(id string, i api.Incident, now time.Time) *trouble {
 
 // shareMending lets the end of a failure count for all open incidents with the same effect.
 func (d *damper) shareMending(incidents []api.Incident) {
-	open := util.Filter(incidents, func(i api.Incident) bool { return i.End == nil && i.Effect != nil })
+	open := util.Filter(incidents, func(i api.Incident) bool { return i.End == nil && i.Effect != nil && !isNotice(i) })
 	latest := map[api.Effect]time.Time{}
 	for _, i := range open {
 		latest[*i.Effect] = util.Later(latest[*i.Effect], d.troubles[i.ID].mended)

@@ -292,3 +292,22 @@ func TestDayOfFlapping(t *testing.T) {
 		}
 	}
 }
+
+// A warning about an outage has an effect, but no failures to measure.
+func TestOutageWarningReachesATargetWithADelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := site{}
+		sender := s.newSender(&world{}, "ns1", &[]string{"ns1"})
+		warning := Warning("expired", "the zone has expired", "renew it", time.Now())
+		warning.Effect = &api.Effect{Level: api.EffectDown, Text: "DOWN: the zone has expired", Names: 1}
+		sender.opts.Incidents = func() []api.Incident { return []api.Incident{warning} }
+
+		for range aMinute {
+			sender.sendDue(t.Context())
+			time.Sleep(time.Second)
+		}
+		if len(s.got) != 1 || !isDown(s.got[0].Incident) {
+			t.Errorf("the target got %+v, want one alarm", s.got)
+		}
+	})
+}
