@@ -3837,7 +3837,7 @@ components:
           $ref: '#/components/schemas/ServiceCounts'
           description: of all services, listed or not
         services:
-          description: servers in colos, and addresses probed for check= policies; of more than 1000, the worst 100
+          description: servers, and addresses of checks; above 1000, the worst 100
           items:
             $ref: '#/components/schemas/Service'
           type: array
