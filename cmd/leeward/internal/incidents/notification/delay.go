@@ -316,7 +316,8 @@ func (d *damper) isToldFault(i api.Incident, all []api.Incident, now time.Time, 
 	})
 
 	return d.toldByOther(i, all, sent, func(other *trouble) bool {
-		hasRecovered := other.better.After(other.told) // then its message was about an earlier fault
+		// After a recovery, its message covers only the incidents that it has included before.
+		hasRecovered := other.better.After(other.told) && t.included.IsZero()
 		return !hasRecovered && (hasSpread || t.beganWith(other, window) || other.toldSince(t.down.since))
 	})
 }
