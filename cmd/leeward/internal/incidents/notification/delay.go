@@ -316,9 +316,9 @@ func (d *damper) isToldFault(i api.Incident, all []api.Incident, now time.Time, 
 	})
 
 	return d.toldByOther(i, all, sent, func(other *trouble) bool {
-		// After a recovery, its message covers only the incidents that it has included before.
-		hasRecovered := other.better.After(other.told) && t.included.IsZero()
-		return !hasRecovered && (hasSpread || t.beganWith(other, window) || other.toldSince(t.down.since))
+		// After a recovery, its message covers no incident that began much later.
+		isNew := other.better.After(other.told) && i.Start.Sub(other.told) > d.delay
+		return !isNew && (hasSpread || t.beganWith(other, window) || other.toldSince(t.down.since))
 	})
 }
 
