@@ -193,12 +193,21 @@ func (p *checkTargets) listenAt(w *wire.Wire, addrs []netip.Addr) error {
 	return w.AtServer(p.listenOnAll)
 }
 
+// outageForRamp is longer than a blip, after which all clients return at once.
+const outageForRamp = 25 * time.Second
+
 // beginRamp waits until clients have left the first colo, lets it recover, and waits for its ramp.
 func beginRamp(ctx context.Context, c *contender, probed *checkTargets) error {
 	first := workload.Colos()[0].Address
 	left := func(a *dns.A, _ uint8) bool { return a.A.String() != first.String() }
 	if err := awaitAnswer(ctx, c, left); err != nil {
 		return fmt.Errorf("%s: waiting for the failure of a colo: %w", c.label, err)
+	}
+
+	select {
+	case <-time.After(outageForRamp):
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 	if err := probed.listenAt(c.wire, []netip.Addr{first}); err != nil {
 		return err

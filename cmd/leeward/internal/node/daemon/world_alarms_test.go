@@ -75,13 +75,17 @@ func TestWorldKeepsTrueAlarms(t *testing.T) {
 				testenv.Long(t)
 			}
 
-			r := tell(t, mustParse(t, row.setup+"\n"+row.events), 1)
-			if got := r.alarms(); got != row.want {
-				t.Fatalf("%q, want %q", got, row.want)
-			}
-			if at := r.notes[0].Sent.Sub(r.zero); at > row.by {
-				t.Errorf("first notification at %s, want it by %s", at, row.by)
-			}
+			story := row.setup + "\n" + row.events
+			tell(t, mustParse(t, story), 1)
+
+			// Without a ramp, the referee ends a world before the all-clear is due.
+			during(t, mustParse(t, story), 3*time.Minute, func(w *world) {
+				if got := w.referee.alarms(); got != row.want {
+					t.Errorf("%q, want %q", got, row.want)
+				} else if at := w.referee.notes[0].Sent.Sub(w.zero); at > row.by {
+					t.Errorf("first notification at %s, want it by %s", at, row.by)
+				}
+			})
 		})
 	}
 }

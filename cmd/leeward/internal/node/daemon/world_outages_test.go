@@ -80,9 +80,9 @@ func TestWorldLeavesLossEarly(t *testing.T) {
 // Clients return to a colo one after the other, and stay. All nodes send a client back at about the same time.
 func TestWorldRampsAlikeOnAllNodes(t *testing.T) {
 	testenv.Long(t)
-	during(t, mustParse(t, fourColos+"\n5s 20s link a"), 25*time.Second, func(w *world) {
+	during(t, mustParse(t, fourColos+"\n5s 40s link a"), 45*time.Second, func(w *world) {
 		first := map[int]time.Duration{} // by client: when some node sent it back
-		for ; w.now() < 25*time.Second+toReturn && !t.Failed(); w.runUntil(w.now() + time.Second) {
+		for ; w.now() < 45*time.Second+toReturn && !t.Failed(); w.runUntil(w.now() + time.Second) {
 			for _, host := range letters("bcd") {
 				back := w.referee.census(host, "a")
 				for client := range censusSize {

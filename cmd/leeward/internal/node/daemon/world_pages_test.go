@@ -22,7 +22,10 @@ func inTurn(kind, hosts string, start, step, length int) (events string) {
 
 // pagesUntil runs a world with a pager and more records, and returns the level of each alarm.
 func (w *world) pagesUntil(end time.Duration, records string) (levels []string) {
-	configuration := strings.Replace(w.configuration(), "webhooks: [{", "webhooks: [{delay: 20s, level: at-risk, ", 1)
+	configuration := w.configuration()
+	if w.setup.pace.target == "" {
+		configuration = strings.Replace(configuration, "webhooks: [{", "webhooks: [{delay: 20s, level: at-risk, ", 1)
+	}
 	for _, host := range letters(w.setup.nodes) {
 		w.write(host, "leeward.yaml", configuration)
 		w.write(host, "zones/example.com.zone", w.zone("/")+records)

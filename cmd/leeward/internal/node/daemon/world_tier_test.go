@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"cmp"
+	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
@@ -313,7 +314,9 @@ func TestWorldTimesOfPages(t *testing.T) {
 		inWorld(t, s, 1, func(w *world) {
 			w.network.set(s.events[0], true)
 			w.setCrowd(hostOf(row.server), row.crowd)
-			ctx := virtual.With(w.t.Context(), &process{network: w.network, host: "a"})
+			ctx, cancel := context.WithTimeout(w.t.Context(), never)
+			defer cancel()
+			ctx = virtual.With(ctx, &process{network: w.network, host: "a"})
 			check := steering.Check{Type: steering.CheckType(row.check), Port: webPort, Timeout: never}
 
 			began := time.Now()
