@@ -317,7 +317,7 @@ func (d *damper) isToldFault(i api.Incident, all []api.Incident, now time.Time, 
 
 	return d.toldByOther(i, all, sent, func(other *trouble) bool {
 		// After a recovery, its message covers no incident that began much later.
-		isNew := other.better.After(other.told) && i.Start.Sub(other.told) > d.delay
+		isNew := other.better.After(other.told) && firstSign(i).Sub(other.told) > d.delay
 		return !isNew && (hasSpread || t.beganWith(other, window) || other.toldSince(t.down.since))
 	})
 }
