@@ -129,7 +129,8 @@ func (w *world) facts(t testing.TB, down, drained []string) steering.Facts {
 		}
 		for _, s := range f.Services {
 			vote := steering.Vote{Target: s.ID}
-			if slices.Contains(down, s.Addr.String()) {
+			isCutOff := s.IsServer() && slices.Contains(down, w.network.UplinkName(s.Uplink))
+			if isCutOff || slices.Contains(down, s.Addr.String()) {
 				vote.State, vote.Detail = steering.VoteDown, "timeout"
 			}
 			sheet.Votes = append(sheet.Votes, vote)
