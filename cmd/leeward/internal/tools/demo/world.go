@@ -224,7 +224,7 @@ type health int
 
 const (
 	healthy health = iota
-	silent         // accepts requests, but never answers
+	silent         // never answers
 	refused        // the port is closed
 )
 
@@ -235,7 +235,8 @@ type web struct {
 
 	mu     sync.Mutex
 	state  health
-	server *http.Server // nil while the port is closed
+	server *http.Server     // nil while the port is closed
+	port   *net.TCPListener // of the server
 	served sync.WaitGroup
 }
 
@@ -262,19 +263,25 @@ func (w *web) set(state health) error {
 		w.served.Wait()
 		w.server = nil
 		return err
-	case state != refused && w.server == nil:
-		return w.open()
+	case state == refused:
+		return nil
+	case w.server == nil:
+		if err := w.open(); err != nil {
+			return err
+		}
 	}
-	return nil
+	return setSilent(w.port, state == silent)
 }
 
 func (w *web) open() error {
-	l, err := net.Listen("tcp", w.addr.String())
+	var listener net.ListenConfig
+	listener.SetMultipathTCP(false) // such a socket takes no filter
+	l, err := listener.Listen(context.Background(), "tcp", w.addr.String())
 	if err != nil {
 		return fmt.Errorf("web service %s: %w", w.addr, err)
 	}
 	server := &http.Server{Handler: http.HandlerFunc(w.serveHTTP), ReadHeaderTimeout: 5 * time.Second}
-	w.server = server
+	w.server, w.port = server, l.(*net.TCPListener)
 	w.served.Go(func() { _ = server.Serve(l) }) // ends when the server is closed
 	return nil
 }
