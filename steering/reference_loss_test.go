@@ -57,7 +57,7 @@ func (s *reference) judgeLosses() {
 		} else if v.loss.high.IsZero() {
 			v.loss.high = s.f.Now
 		}
-		if shares.observers == 0 {
+		if shares.observers == 0 && !s.hasGoodLine(v) {
 			continue
 		}
 		if v.loss.found {
@@ -126,6 +126,23 @@ func (s *reference) hasFailingPeer(v *refVerdict) bool {
 		was := s.before(other)
 		return s.sameUpstream(v, other) && (was.loss.found || was.measured == Down && s.f.Now.Sub(was.fellAt) <= time.Minute)
 	})
+}
+
+// hasGoodLine reports whether a node in the uplink's colo reaches a witness, and none there loses tries to the uplink.
+func (s *reference) hasGoodLine(v *refVerdict) (isGood bool) {
+	for _, h := range s.f.Sheets {
+		for i, t := range s.targets(v.u, v.family) {
+			votes := slices.ContainsFunc(h.Sheet.Votes, func(v Vote) bool { return v.Target == t.ID })
+			if !votes || !s.fresh(h) || h.Sheet.Colo != s.name(v.u) {
+				continue
+			}
+			if l := s.lossOn(h, t.ID); l.Again > 0 && s.part(l.Recent) >= .1 {
+				return false
+			}
+			isGood = isGood || (i == 0 && s.hasCleanWitness(h.Sheet))
+		}
+	}
+	return isGood
 }
 
 // oneSided reports whether all other colos that vote on an uplink have an upstream in common, and its own colo does

@@ -360,6 +360,7 @@ var inReference = rulesWithout(
 	"lost-heartbeats", "lost-both-colos", "loses-everywhere", "lossy-path",
 	"missing-vote", "unreached-uplink", "one-unsteady-observer", "changes-while-alone", "ramp-only-after-move",
 	"loss-inside-colo", "clean-third-colo", "learns-loss", "no-way-back", "third-colo",
+	"all-colos-failed", "others-lose",
 )
 
 // judgeBoth runs Judge and the reference through the history of a random world.
