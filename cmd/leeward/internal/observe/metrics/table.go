@@ -56,15 +56,12 @@ var (
 	coloDemand      = gauge("colo_demand", "Steered answers per second that send clients to the colo, from all nodes.", "colo")
 	coloLoad        = gauge("colo_load", "Load that the colo reports.", "colo")
 	coloShed        = gauge("colo_shed_ratio", "Share of the colo's clients that are sent to other colos because of its load.", "colo")
-	serviceUp       = gauge("service_up", "State of an address or host probed for a `check=` policy, or of a server "+
-		"in a colo, whose `check` is `uplink check`. For a host, `address` has its name. 1: up or unknown; "+
-		"0.5: at risk; 0: down. Drains do not count. Outside all colos, `colo` and `uplink` are empty.",
-		"check", "colo", "uplink", "address")
-	outsideNow    = gauge("outside_names", "Names that the node asks resolvers for. `resolved`; `pending`; `kept`: the name fails, and its last good addresses stay; `unresolved`: it fails, and has none. Present if a zone has such names.", "state")
-	resolverTotal = counter("resolver_questions_total", "Questions for outside names, by result. `addresses`; `empty`: no such name, or no address of the family; `failed`: such as SERVFAIL; `not-public`: no address may be used; `no-resolver`: none answers.", "result")
-	upstreamUp    = gauge("upstream_up", "1: up or unknown; 0: failing or drained.", "upstream")
-	probeStretch  = gauge("probe_stretch_ratio", "Highest factor by which this node stretches the intervals of `check=` policies, because it lacks processor time or open files. 1: it keeps them.")
-	probeCrowded  = gauge("probe_crowded_addresses",
+	serviceUp       = gauge("service_up", serviceUpHelp, "check", "colo", "uplink", "address")
+	outsideNow      = gauge("outside_names", "Names that the node asks resolvers for. `resolved`; `pending`; `kept`: the name fails, and its last good addresses stay; `unresolved`: it fails, and has none. Present if a zone has such names.", "state")
+	resolverTotal   = counter("resolver_questions_total", "Questions for outside names, by result. `addresses`; `empty`: no such name, or no address of the family; `failed`: such as SERVFAIL; `not-public`: no address may be used; `no-resolver`: none answers.", "result")
+	upstreamUp      = gauge("upstream_up", "1: up or unknown; 0: failing or drained.", "upstream")
+	probeStretch    = gauge("probe_stretch_ratio", "Highest factor by which this node stretches the intervals of `check=` policies, because it lacks processor time or open files. 1: it keeps them.")
+	probeCrowded    = gauge("probe_crowded_addresses",
 		"Addresses whose checks are stretched, because they ask for more than 20 probes a second.")
 	probeRefused = gauge("probe_refused_addresses",
 		"Addresses with a `check=` that are not probed until `steering.allow_targets` has them. They count as healthy.")
@@ -163,3 +160,7 @@ func List() (list []Description) {
 	}
 	return list
 }
+
+const serviceUpHelp = "State of an address or host probed for a `check=` policy, or of a server " +
+	"in a colo, whose `check` is `uplink check`. For a host, `address` has its name. 1: up or unknown; " +
+	"0.5: at risk; 0: down. Drains do not count. Outside all colos, `colo` and `uplink` are empty."
