@@ -52,7 +52,7 @@ func TestWorldPagesOncePerFault(t *testing.T) {
 
 	for n, row := range []struct {
 		name, events, records string
-		seconds               time.Duration
+		seconds               int
 		want                  string
 	}{
 		{"rolling deploy", inTurn("refuse", "abd", 5, 15, 12), "", 70, ""},
@@ -70,8 +70,9 @@ func TestWorldPagesOncePerFault(t *testing.T) {
 				testenv.Long(t)
 			}
 
+			end := time.Duration(row.seconds) * time.Second
 			inWorld(t, mustParse(t, pagerWorld+"\n"+row.events), 1, func(w *world) {
-				if got := strings.Join(w.pagesUntil(row.seconds*time.Second, row.records), " "); got != row.want {
+				if got := strings.Join(w.pagesUntil(end, row.records), " "); got != row.want {
 					t.Errorf("the pages are %q, want %q", got, row.want)
 				}
 			})
