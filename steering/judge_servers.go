@@ -38,7 +38,7 @@ const serverLossyAt = 1.0 / 8
 // asServerVote turns a vote on an uplink's target into one on the server. Observers count the loss of such a target,
 // and vote on that of other servers. So the counts become a vote here, and all servers have the same measure.
 func (v Vote) asServerVote(loss Loss) Vote {
-	v.Target |= serviceBit
+	v.Target = v.Target.ofServer()
 	if v.State == VoteUp && loss.keepsFailing() {
 		v.State, v.Turning, v.Rose = VoteLossy, false, false
 		v.Cause, v.Status, v.Detail = CausePacketLoss, 0, probesFail
@@ -75,7 +75,7 @@ func (q quorum) besideServers(servers []targetVerdict) quorum {
 
 	all := q.found
 	isServer := func(t targetVerdict) bool {
-		isItself := func(s targetVerdict) bool { return s.target.ID == t.target.ID|serviceBit }
+		isItself := func(s targetVerdict) bool { return s.target.ID == t.target.ID.ofServer() }
 		wasServer := q.before != nil && slices.Contains(q.before.replaced, t.target) && t.state != Up
 		return wasServer || slices.ContainsFunc(servers, isItself)
 	}
@@ -103,7 +103,7 @@ func (q quorum) besideServers(servers []targetVerdict) quorum {
 		}
 
 		best := slices.MinFunc(better, func(a, b targetVerdict) int { return cmp.Compare(a.state, b.state) })
-		best.target.ID &^= serviceBit
+		best.target.ID = best.target.ID.ofTarget()
 		q.found = append(q.found, best)
 		q.replaced = append(q.replaced, t.target)
 	}

@@ -306,3 +306,15 @@ func TestServerInheritsNoFailureOfAnotherCheck(t *testing.T) {
 	f.services = nil
 	f.add("www", threeInA, "").set(notProbing, "10.0.0.2").run(3).gives("www", "10.0.0.1 10.0.0.2 10.0.0.3")
 }
+
+func TestNamedCheckLikeThatOfUplinksHidesNoServer(t *testing.T) {
+	f := newFarm(t)
+	n, err := f.n.WithChecks(map[string]Check{"site": f.n.check})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	f.n = n
+	f.add("shop", threeInA, "check=site").add("www", threeInA, "").run(2)
+	f.set(silent, "10.0.0.1").run(3).gives("www", "10.0.0.2 10.0.0.3").gives("shop", "10.0.0.2 10.0.0.3")
+}

@@ -316,8 +316,8 @@ func (v *Verdicts) IsDown(n *Network, id TargetID) bool {
 	verdict := v.OfService(id)
 	if t, ok := n.Target(id); ok {
 		verdict = v.verdictOn(n, t.Uplink)
-		if server := v.OfService(id | serviceBit); server != nil && server.Measured != Unknown {
-			verdict, id = server, id|serviceBit
+		if server := v.OfService(id.ofServer()); server != nil && server.Measured != Unknown {
+			verdict, id = server, id.ofServer()
 		}
 	}
 	if verdict == nil || verdict.inherited {

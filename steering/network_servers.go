@@ -18,18 +18,32 @@ const UplinkCheck = "uplink check"
 // IsServer reports whether a service has the check of the uplinks.
 func (t *Target) IsServer() bool { return t.Check == UplinkCheck }
 
-// server returns the service for an address in an uplink. If the uplink probes the address, the ID is that of the
-// target with serviceBit, and the votes on the target count for the service.
+// serverBit tells the ID of a server from that of a named check with the same request, which may have other limits.
+const serverBit = 2
+
+// ofServer returns the ID of the server at the address of a target.
+func (id TargetID) ofServer() TargetID { return (id ^ serverBit) | serviceBit }
+
+// ofTarget is the reverse of ofServer. It returns the ID of an uplink's target unchanged.
+func (id TargetID) ofTarget() TargetID {
+	if id&serviceBit == 0 {
+		return id
+	}
+	return (id ^ serverBit) &^ serviceBit
+}
+
+// server returns the service for an address in an uplink. If the uplink probes the address, the votes on that target
+// count for the service.
 func (n *Network) server(u UplinkIndex, addr netip.Addr) Service {
 	id := n.newTargetID(u, addr, n.check)
 	_, probed := n.byID[id]
-	return Service{Target: Target{ID: serviceBit | id, Uplink: u, Addr: addr, Check: UplinkCheck}, probed: probed}
+	return Service{Target: Target{ID: id.ofServer(), Uplink: u, Addr: addr, Check: UplinkCheck}, probed: probed}
 }
 
 // VotedAs returns the ID under which nodes vote on a service. For a server in a probe list, that is not its own.
 func (s *Service) VotedAs() TargetID {
 	if s.probed {
-		return s.ID &^ serviceBit
+		return s.ID.ofTarget()
 	}
 	return s.ID
 }
