@@ -23,8 +23,8 @@ import (
 	"leeward/steering"
 )
 
-// colo is a colo of the demo. Colo N (from 1) has its name server at 127.N.0.53. Its uplink U (from 1) has the prefixes 127.N.U.0/24
-// and 2001:db8:N:U::/64.
+// colo is a colo of the demo. Colo N (from 1) has its name server at 127.N.0.53. Its uplink U (from 1) has the prefixes
+// 127.N.U.0/24 and 2001:db8:N:U::/64. No server has an IPv6 address, because its probes would leave this machine.
 type colo struct {
 	name     string
 	lat, lon float64
@@ -77,7 +77,6 @@ func zone() string {
 	for i, c := range world {
 		for j, upstream := range c.uplinks {
 			fmt.Fprintf(&b, "www 30 IN A %-12s ; in %s through %s\n", webAddr(i+1, j+1), c.name, upstream)
-			fmt.Fprintf(&b, "www 30 IN AAAA 2001:db8:%d:%d::1\n", i+1, j+1)
 		}
 	}
 	b.WriteString("\n; api is in lhr and sin: it is down only if both northway and transpac fail.\n")

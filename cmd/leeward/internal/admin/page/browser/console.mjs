@@ -36,7 +36,7 @@ async function addresses({ page }) {
   await page.getByRole('searchbox').fill('WWW')
   await soon(page, () => document.querySelectorAll('tbody tr').length === 1 && location.hash === '#/names?match=WWW')
   await page.getByRole('link', { name: 'www.example.com' }).click()
-  await has(page, '.figures', '18 of 18') // each uplink has an IPv6 address beside its probed one
+  await has(page, '.figures', '9 of 9')
   await has(page, 'td[data-key=Answers]', /^[1-9]/) // of the simulated resolvers
   await page.goBack()
   await has(page, 'h1', 'Names')
