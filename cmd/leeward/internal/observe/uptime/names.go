@@ -146,6 +146,7 @@ func (t target) verdict(view *dnsserver.View) *steering.Verdict {
 //	is a host that this node cannot resolve    down
 //	has no fresh votes                         no data
 //	is down                                    down
+//	is a server that is not watched            no data
 //	is at risk or lossy                        degraded
 //	is up                                      well
 func (t target) judge(view *dnsserver.View) (now, measured state, cause string) {
@@ -159,6 +160,7 @@ func (t target) judge(view *dnsserver.View) (now, measured state, cause string) 
 	case flaw != 0, v.Stale, v.Measured == steering.Unknown:
 	case v.Measured == steering.Down:
 		measured, cause = down, cmp.Or(steering.CommonCause([]*steering.Verdict{v}), "its probes fail")
+	case view.Verdicts.IsUnwatched(run.Service()):
 	case v.Lossy:
 		measured, cause = degraded, "many probes fail or are slow"
 	case v.Measured == steering.AtRisk, v.State == steering.AtRisk:

@@ -74,6 +74,20 @@ func TestStates(t *testing.T) {
 	}
 }
 
+func TestUnwatchedServerHasNoData(t *testing.T) {
+	w := newWorld(t, "www A 192.0.2.1\nwww A 192.0.2.11\nwww A 198.51.100.1\n")
+	w.facts.Sheets[0].Bulletin, w.facts.Before = nil, nil
+	w.publish()
+	w.waited = firstVotes
+	w.pass(7)
+
+	targets := w.SteeredName(nameOf("www")[0], seesAll).Targets
+	got := util.Map(targets, func(t api.NameTarget) string { return t.State })
+	if strings.Join(got, " ") != "well no-data well" {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestAliasHasTheHealthOfItsTarget(t *testing.T) {
 	w := newWorld(t, records+"\nshop 30 ALIAS www\naway 30 ALIAS www.example.org.\n")
 	w.pass(95)
