@@ -72,6 +72,16 @@ func (v Vote) isLate() bool {
 // isSlowerThan reports whether the complaint of a vote is that answers take longer than this limit, and no other.
 func (v Vote) isSlowerThan(limit time.Duration) bool { return v.Detail == slowOver+limit.String() }
 
+// VisitorsWait is the least time for which a visitor is taken to wait for a page.
+const VisitorsWait = 10 * time.Second
+
+// isTooLate reports whether a vote says that pages come after visitors have given up. Older nodes also vote a target
+// down whose pages only miss their timeout.
+func (v Vote) isTooLate() bool {
+	limit, err := time.ParseDuration(strings.TrimPrefix(v.Detail, slowOver))
+	return v.State == VoteDown && v.Cause == CauseSlow && err == nil && limit >= VisitorsWait
+}
+
 // failure returns only the fields that describe the failure, so that those of different votes can be compared.
 func (v Vote) failure() Vote { return Vote{Cause: v.Cause, Status: v.Status, Detail: v.Detail} }
 

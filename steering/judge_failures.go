@@ -17,6 +17,7 @@ func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Ti
 	v.byOneNode = worstOf(targets).byOneNode
 	v.failure = failureOf(targets)
 	v.onlyLate = v.Measured == Down && isOnlyLate(targets, before)
+	v.tooLate = v.onlyLate && first.target.Uplink != NoUplink && slices.ContainsFunc(targets, targetVerdict.isTooLate)
 	v.Lossy = first.target.ID&serviceBit != 0 && (first.failsInPart() || first.isSlow)
 	v.confirmed, v.answers = before.confirm(targets, now), before.nextAnswers(targets)
 	v.Seen = now.Truncate(time.Second)
@@ -69,6 +70,12 @@ func isOnlyLate(targets []targetVerdict, before *Verdict) bool {
 		return t.state == Down && 2*util.Count(t.counted, isLate) <= util.Count(t.counted, Counted.isBad)
 	}
 	return !slices.ContainsFunc(targets, failsOtherwise)
+}
+
+// isTooLate reports whether a target is down, and most of its bad votes say that visitors give up on its pages.
+func (t targetVerdict) isTooLate() bool {
+	tooLate := util.Count(t.counted, func(c Counted) bool { return c.Vote.isTooLate() })
+	return t.state == Down && 2*tooLate > util.Count(t.counted, Counted.isBad)
 }
 
 // addAccusers adds to a list the observers that have taken the target down, and still find it failing.
@@ -212,6 +219,9 @@ func (v *Verdict) Recovering() bool {
 func (v *Verdict) Slow() bool {
 	return v.Measured > Up && (v.failure == gradeSlow || v.failsOnlyBy(CauseSlow))
 }
+
+// TooSlow reports whether the pages of a server in a colo come, but only after visitors have given up.
+func (v *Verdict) TooSlow() bool { return v.tooLate }
 
 // Limited reports whether the server fails its check only because it limits the rate of the probes.
 func (v *Verdict) Limited() bool { return v.Measured > Up && v.failsOnlyBy(CauseRateLimit) }

@@ -147,7 +147,7 @@ func keepOutWhilePagesHang(d *damping, v Verdict) Verdict {
 		return v
 	}
 
-	v.onlyLate = false
+	v.onlyLate, v.tooLate = false, false
 	if v.Measured != Down {
 		v.Measured, v.Lossy, v.failure = AtRisk, true, gradePartial
 		v.Reason = "some pages never come; " + v.Reason
@@ -172,7 +172,11 @@ func keepSlowColo(d *damping, v Verdict) Verdict {
 //
 // Needed by: TestOverloadIsNotPassedOn
 func keepOverwhelmedColo(d *damping, v Verdict) Verdict {
-	if v.Measured != Down || !v.onlyLate || d.isMinority() || d.hasLeftClientsToNeighbours() || !d.hasInherited() {
+	if v.Measured != Down || !v.onlyLate {
+		return v
+	}
+	neighboursCanHelp := d.isMinority() || d.hasLeftClientsToNeighbours()
+	if neighboursCanHelp || !d.hasInherited() {
 		return v
 	}
 

@@ -73,6 +73,7 @@ type Verdict struct {
 	undrained time.Time // recent end of a drain: no earlier ramp of another verdict sends clients here
 
 	onlyLate     bool // it is down because its pages are overdue, or come too late
+	tooLate      bool // see TooSlow
 	pagesHang    bool // some of its pages never come, see keepOutWhilePagesHang
 	keepsClients bool // it is at risk, but counts as up for the answers, see judge_overload.go
 	overwhelmed  bool // it would be down, see keepOverwhelmedColo

@@ -14,16 +14,15 @@ import (
 // The other probes end with the connection. They still show a closed port, a dead host and a loss of packets.
 
 const (
-	connectLimit  = 2 * time.Second
-	leastPatience = 10 * time.Second       // see watch.visitorsWait
-	latestPage    = 30 * time.Second       // unless the timeout asks for more, see giveUp
-	grace         = 2 * time.Second        // after the timeout, until a page is overdue
-	quickPage     = 100 * time.Millisecond // see beginRequest
-	heavyPage     = time.Second            // a server whose pages take longer gets no additional requests
-	roundTrips    = 3                      // of a page with TLS; they keep no worker
-	firstLook     = time.Second            // when the scheduler first looks at a running request
-	lookEvery     = 250 * time.Millisecond // and how often after that
-	limitMemory   = 10 * time.Minute       // for how long status 429 makes requests rarer
+	connectLimit = 2 * time.Second
+	latestPage   = 30 * time.Second       // unless the timeout asks for more, see giveUp
+	grace        = 2 * time.Second        // after the timeout, until a page is overdue
+	quickPage    = 100 * time.Millisecond // see beginRequest
+	heavyPage    = time.Second            // a server whose pages take longer gets no additional requests
+	roundTrips   = 3                      // of a page with TLS; they keep no worker
+	firstLook    = time.Second            // when the scheduler first looks at a running request
+	lookEvery    = 250 * time.Millisecond // and how often after that
+	limitMemory  = 10 * time.Minute       // for how long status 429 makes requests rarer
 )
 
 // Each late page adds lateWeight to a score, and each other page takes one off. So a server becomes slow if more than a
@@ -129,7 +128,7 @@ func (g *pageWatch) abandon() {
 }
 
 // visitorsWait returns for how long a visitor is taken to wait for a page.
-func (w *watch) visitorsWait() time.Duration { return max(leastPatience, 2*w.check.Timeout) }
+func (w *watch) visitorsWait() time.Duration { return max(steering.VisitorsWait, 2*w.check.Timeout) }
 
 // patience returns after how long a request is given up. It is longer if the last page was very late.
 func (w *watch) patience() time.Duration {

@@ -79,11 +79,17 @@ func (t target) healthy() bool {
 
 // works reports whether a client that gets the target is served, at least in part.
 func (t target) works() bool {
-	return t.flaw == 0 && (t.verdict.Measured != steering.Down || t.verdict.Recovering() || t.strained())
+	answers := t.verdict.Measured != steering.Down || t.verdict.Recovering() || t.strained()
+	return t.flaw == 0 && answers && !t.verdict.TooSlow()
 }
 
 // strained reports whether clients get their pages, although the probes are answered late, or meet a rate limit.
-func (t target) strained() bool { return t.verdict.Slow() || t.verdict.Limited() }
+func (t target) strained() bool {
+	return (t.verdict.Slow() || t.verdict.Limited()) && !t.verdict.TooSlow()
+}
+
+// overloaded reports whether a target keeps its clients although they give up on its pages.
+func (t target) overloaded() bool { return t.usable() && t.verdict.TooSlow() }
 
 // hidden reports whether the probes cannot tell if clients reach the target.
 func (t target) hidden() bool { return t.flaw == 0 && t.verdict.Hidden() }
@@ -226,6 +232,7 @@ func (r *Report) addUnanswered() {
 // decide returns the level of a group. A target has failed if it is down, lossy or slow and not drained, or if clients
 // stay away from it because of return=manual or because a blind node avoids it. The first row that fits applies:
 //
+//	some clients give up on a colo that keeps them, and another target works         down
 //	clients get nothing that is known to work, but a target that may (mayWork)       moved
 //	clients of IPv4 (or of IPv6, if the name has only that) get nothing that works   down
 //	they get the fallback, or failed targets too                                     moved
@@ -263,7 +270,11 @@ func (r *Report) decide(names dnsserver.NameGroup, depth int) group {
 	}
 
 	moves := func(t target) bool { return t.failed() && !t.reach.Waits(t.run) && !r.clientsStay(t) }
+	overloaded := util.Filter(g.absent, func(t target) bool { return t.overloaded() && !t.reach.Waits(t.run) })
 	switch {
+	case len(overloaded) > 0 && slices.ContainsFunc(r.targets(main), target.works):
+		g.level, g.state, g.on = api.EffectDown, tooSlowOn, r.places(overloaded)
+		return g
 	case !slices.ContainsFunc(given, target.works) && r.mayWork(main, given):
 		g.level, g.state = api.EffectMoved, mayBeDown
 		g.untested = true
@@ -324,9 +335,13 @@ func (r *Report) keepsClients(t target) bool {
 	if !t.strained() {
 		return false
 	}
-	if t.usable() || !t.reach.ByAddress() && !slices.ContainsFunc(r.targets(t.reach), target.healthy) {
+	if t.usable() {
 		return true
 	}
+	if !t.reach.ByAddress() && !slices.ContainsFunc(r.targets(t.reach), target.healthy) {
+		return true
+	}
+
 	_, given := r.answer(t.reach)
 	return slices.ContainsFunc(given, func(other target) bool { return other.run == t.run })
 }

@@ -135,7 +135,7 @@ func TestFirstLine(t *testing.T) {
 		many += steered(fmt.Sprintf("n%03d", i), failover, a, b)
 	}
 
-	const slow = "=slow: over 2s"
+	const slow, tooSlow = "=slow: over 2s", "=slow: over 10s"
 	const ams, lhr, iad = "ams/northway=timeout", "lhr/northway=timeout", "iad/eastlink=timeout"
 	const nrt = "nrt/eastlink=timeout;nrt/seacable=timeout"
 	for _, row := range []struct{ records, events, level, text string }{
@@ -234,6 +234,12 @@ func TestFirstLine(t *testing.T) {
 		{servers, ams + ";10.1.0.81=timeout", "moved", "www is up, now on iad. colo ams does not answer"},
 		{servers, "10.1.0.80" + slow + ";10.1.0.81" + slow + ";10.3.0.80" + slow, "at-risk",
 			"www is up, but slow, on ams: 10.1.0.80 is slow, 10.1.0.81 is slow, and 1 more"},
+
+		{colos, "ams/northway" + tooSlow, "moved", "www is up, now on lhr, iad. colo ams is slow"},
+		{"www A 10.1.0.80\nwww A 10.3.0.80\n", "ams/northway" + tooSlow + ";iad/eastlink" + tooSlow, "down",
+			"DOWN: www has no working server"},
+		{"www A 10.1.0.80\nwww A 10.3.0.80\n", "ams/northway" + slow + ";iad/eastlink" + slow, "at-risk",
+			"www is up, but slow, on ams: colo ams is slow, colo iad is slow"},
 
 		// Name servers.
 		{colos + "@ NS ns\n" + inNrt("ns"), "", "ok", "www is up"},

@@ -25,6 +25,7 @@ var (
 	notServed   = state(&[2]string{"is not served: its zone is not loaded", "are not served: their zones are not loaded"})
 	brokenAlias = state(&[2]string{"has an ALIAS that leads to no address", "have an ALIAS that leads to no address"})
 	unreachable = state(&[2]string{"cannot be reached", "cannot be reached"})
+	tooSlowOn   = state(&[2]string{"is too slow for its visitors on WHERE", "are too slow for their visitors on WHERE"})
 
 	unresolved = state(&[2]string{"does not resolve", "do not resolve"})
 	notLive    = state(&[2]string{"does not lead to Leeward", "do not lead to Leeward"})

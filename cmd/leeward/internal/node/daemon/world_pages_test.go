@@ -94,3 +94,25 @@ func TestWorldPagesForASecondColo(t *testing.T) {
 		}
 	})
 }
+
+// A colo keeps the clients that it has inherited, even if they give up on its pages. The owner must hear of that.
+func TestWorldPagesWhenVisitorsGiveUp(t *testing.T) {
+	testenv.Long(t)
+	const tier = " witnesses=wx policy=nearest check=http capacity=12,16\n0s 0s host a"
+	for _, row := range []struct{ colos, text string }{
+		{"servers=ab nodes=ab upstreams=north,east", "has no working server"},
+		{"servers=abcd nodes=abcd upstreams=north,east,south,west", "too slow for its visitors on b"},
+	} {
+		inWorld(t, mustParse(t, row.colos+tier), 1, func(w *world) {
+			w.steps = append(w.steps, step{30 * time.Second, func() { w.setCrowd("b", 20) }})
+			w.pagesUntil(120*time.Second, "")
+
+			w.referee.notesLock.Lock()
+			defer w.referee.notesLock.Unlock()
+			last := w.referee.notes[len(w.referee.notes)-1].Incident.Effect
+			if last.Level != "down" || !strings.Contains(last.Text, row.text) {
+				t.Errorf("the last page is %s: %s", last.Level, last.Text)
+			}
+		})
+	}
+}

@@ -172,7 +172,8 @@ func (r *Recorder) publicKeys() map[key]bool {
 type condition struct {
 	state, measured          steering.State
 	lossy, stale, recovering bool
-	slow, limited, hidden    bool
+	slow, tooSlow            bool
+	limited, hidden          bool
 }
 
 // findChanged returns the services whose trouble has changed since the last tick, and whether an uplink has changed.
@@ -183,7 +184,8 @@ func (r *Recorder) findChanged(verdicts *steering.Verdicts) (changed map[key]boo
 		r.troubled[k] = condition{
 			v.State, v.Measured,
 			v.Lossy, v.Stale, v.Recovering(),
-			v.Slow(), v.Limited(), v.Hidden(),
+			v.Slow(), v.TooSlow(),
+			v.Limited(), v.Hidden(),
 		}
 		return r.troubled[k] != before[k]
 	}
