@@ -241,8 +241,12 @@ func (r *Reach) Outcomes(client Client, v *Verdicts, preempt bool) (list []Outco
 // HasService reports whether an address, host or source has verdicts in the RRset. Only then does its drain apply.
 func (r *Reach) HasService(p Place) bool {
 	e, ok := p.endpoint()
-	isIt := func(s Service) bool { return s.endpoint() == e || e.source != "" && s.source == e.source }
-	return ok && r != nil && (slices.ContainsFunc(r.services, isIt) || slices.Contains(r.sole, e.addr))
+	if !ok || r == nil {
+		return false
+	}
+
+	isIt := func(s Service) bool { return s.endpoint() == e || (e.source != "" && s.source == e.source) }
+	return slices.ContainsFunc(r.services, isIt) || slices.Contains(r.sole, e.addr)
 }
 
 // PublicReason returns the evidence for a verdict, in a form that may be published. It omits node names, and who issued

@@ -147,7 +147,9 @@ func (n *Network) reachInColos(set rrset, p *Policy) (order []int, reach *Reach)
 	}
 
 	hasSeveralServers := set.areServers && len(addrs) > 1
-	steered = steered || (otherSteered || hasSeveralServers) && reach.unused == 0
+	if reach.unused == 0 && (otherSteered || hasSeveralServers) {
+		steered = true
+	}
 	needsNoPin := func(run Run) bool { return p == nil || !reach.isPinnedOnly(&run) }
 	if !steered || !slices.ContainsFunc(reach.runs, needsNoPin) {
 		return nil, nil

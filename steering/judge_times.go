@@ -26,8 +26,8 @@ const (
 	witnessBeforeColos = 10 * time.Second
 	// witnessLead is how long before its witness a service may have failed, and still be explained by it.
 	witnessLead = 10 * time.Second
-	// witnessMendsWithin is how long a witness that works again explains lossy services, beyond the probes that these
-	// need to mend.
+	// witnessMendsWithin is how long a witness that works again explains lossy services, in addition to their own
+	// recovery delay.
 	witnessMendsWithin = 10 * time.Second
 	// lossyLineExplains is the age up to which a lossy line explains a down vote. Such a line still carries packets, so
 	// a longer silence has another cause.

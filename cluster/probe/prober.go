@@ -191,7 +191,8 @@ func (p *Prober) Assign(a Assignment) {
 				w.history.silentSince = before.Since
 			}
 			lacksOwnEvidence := troubled || len(p.watches) == 0
-			if lacksOwnEvidence && w.isService() && !isUnproven && a.Lossy != nil && a.Lossy(t) {
+			mayBeginLossy := lacksOwnEvidence && w.isService() && !isUnproven
+			if mayBeginLossy && a.Lossy != nil && a.Lossy(t) {
 				now := p.now().UTC().Truncate(time.Millisecond)
 				w.vote = steering.Vote{Target: t.ID, State: steering.VoteLossy, Since: now}
 				failureIn(before).putInto(&w.vote)
@@ -370,7 +371,10 @@ func (p *Prober) Pending(id steering.TargetID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	w := p.watches[id]
-	return w != nil && !w.voted && !w.unable && !w.queued && !w.unproven.Load()
+	if w == nil || w.voted {
+		return false
+	}
+	return !w.unable && !w.queued && !w.unproven.Load()
 }
 
 // setQueued records that a check without a vote waits for its turn. That is no sign of trouble.

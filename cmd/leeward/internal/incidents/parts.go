@@ -25,7 +25,7 @@ type judged struct {
 	subject string // under which it is reported by itself
 }
 
-// parts returns what is in trouble in an open incident.
+// parts returns the failing parts of an open incident.
 func (r *Recorder) parts(i api.Incident) []notification.Part {
 	node := r.opts.Cluster
 	at := situation{now: time.Now(), ahead: time.Until(node.Time()), log: r.Log()}
@@ -95,7 +95,8 @@ func (s *Snapshot) judgedIn(i api.Incident, log *incident.Log) (list []judged, e
 		}
 	}
 
-	explained = len(list) > 0 || len(isOpen) > 0 && len(own) == 0
+	allRecovered := len(isOpen) > 0 && len(own) == 0
+	explained = len(list) > 0 || allRecovered
 	return slices.DeleteFunc(list, func(j judged) bool {
 		logged := log.Last(incident.Verdict, j.subject).To
 		return !own[j.subject] && logged != "" && !isHealthy(logged)

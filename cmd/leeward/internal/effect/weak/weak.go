@@ -244,7 +244,10 @@ func (t *trial) harmTo(g dnsserver.NameGroup, then *dnsserver.View) harm {
 
 // loses reports whether a run is in the failure.
 func (t *trial) loses(reach *steering.Reach, run steering.Run) bool {
-	return slices.Contains(t.uplinks, run.Uplink) || run.Service() != 0 && t.fails(reach.ServiceOf(run))
+	if slices.Contains(t.uplinks, run.Uplink) {
+		return true
+	}
+	return run.Service() != 0 && t.fails(reach.ServiceOf(run))
 }
 
 func (t *trial) losesUnchecked(reach *steering.Reach) bool {

@@ -42,7 +42,7 @@ type Options struct {
 	MayEnd func(key string) bool          // whether a sent key is a warning that this node may end
 
 	// Only a target with a delay needs these.
-	Parts        func(api.Incident) []Part      // what is in trouble in an open incident
+	Parts        func(api.Incident) []Part      // the failing parts of an open incident
 	MostFailures func(api.Incident) int         // how often one thing has failed in an incident, at most
 	WithCause    func(api.Cause) []api.Incident // all incidents with a cause, also unconfirmed ones, newest first
 

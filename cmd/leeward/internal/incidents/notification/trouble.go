@@ -99,7 +99,7 @@ type trouble struct {
 	listed   time.Time     // when it was last open, or waited for its all-clear
 }
 
-// measure records which parts are in trouble now. Their failures count only while the target wants the level.
+// measure records which parts are in trouble now. Their failures count only at a level that the target gets.
 func (t *trouble) measure(list []Part, wanted bool, delay time.Duration, now time.Time) {
 	present := make(map[string]Part, len(list))
 	for _, is := range list {
@@ -125,10 +125,13 @@ func (t *trouble) measure(list []Part, wanted bool, delay time.Duration, now tim
 			p.began = is.Since
 		}
 		p.passes = inTrouble && !is.Fails
-		p.wasMinor = inTrouble && (p.wasMinor || is.Fails && !wanted)
+		isMinor := is.Fails && !wanted
+		p.wasMinor = inTrouble && (p.wasMinor || isMinor)
 
 		exceeds := p.failing.exceeds(delay, now)
-		hasGrown = hasGrown || exceeds && !p.serious
+		if exceeds && !p.serious {
+			hasGrown = true
+		}
 		p.serious = inTrouble && (p.serious || exceeds)
 	}
 	maps.DeleteFunc(t.parts, func(_ string, p *part) bool { return p.began.IsZero() && len(p.failing.recent) == 0 })
@@ -161,7 +164,10 @@ func (t *trouble) worksAgain() bool {
 
 // isPassing reports whether a part works again, or has failed only briefly so far. Neither raises a level for long.
 func (t *trouble) isPassing() bool {
-	return t.has(func(p *part) bool { return p.passes || !p.began.IsZero() && !p.serious })
+	return t.has(func(p *part) bool {
+		isBrief := !p.began.IsZero() && !p.serious
+		return p.passes || isBrief
+	})
 }
 
 // isNews reports whether a part has begun to fail since the last message. A node that has just started may date an old
