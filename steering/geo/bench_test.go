@@ -158,3 +158,15 @@ func BenchmarkLargeFiles(b *testing.B) {
 		runtime.KeepAlive(m)
 	}
 }
+
+// BenchmarkBuiltIn measures what the built-in map adds to the start of a node with six colos.
+func BenchmarkBuiltIn(b *testing.B) {
+	n := network(b, demo...)
+	for b.Loop() {
+		d, err := geo.Embedded()
+		if err != nil {
+			b.Fatal(err)
+		}
+		compile(b, geo.Options{Database: d, Network: n})
+	}
+}

@@ -67,7 +67,7 @@ func Compile(o Options) (*Map, error) {
 
 	m := &Map{nets: o.Nets, latency: o.Latency}
 	if d := o.Database; d != nil {
-		m.database = o.Reopen
+		m.database, m.builtIn = o.Reopen, d.builtInFamilies()
 		if m.database == nil {
 			m.database = func() (*Database, error) { return d, nil }
 		}
@@ -87,7 +87,9 @@ func Compile(o Options) (*Map, error) {
 			len(all.list), valueMask+1)
 	}
 
-	m.regions, m.middles = all.list, all.middles
+	m.regions, m.middles, m.landmarks = all.list, all.middles, all.landmarks
+	m.unknownShare = all.unknownShare
+	m.nearest = m.sumNearest(all)
 	m.countries, m.asns = all.countries.values, all.asns.values
 	m.states, m.points, m.asNames = all.locations.states.values, all.locations.points.values, all.asNames
 
@@ -130,42 +132,48 @@ func sameColos(a, b *steering.Network) bool {
 
 // compileTries builds the tries of both families, IPv4 first.
 func (m *Map) compileTries(o Options, all *regionBuilder) (err error) {
-	locations, asns := &searchTree{}, &searchTree{}
-	if o.Database != nil {
-		locations = &o.Database.tree
-	}
+	none := &locator{tree: &searchTree{}}
+	database, asns := cmp.Or(o.Database, &Database{none, none}), none.tree
 	if o.ASNs != nil {
 		asns = &o.ASNs.tree
 	}
 
-	before := uint32(0)
+	before, total := 0, int(database.v4.tree.count)
+	if database.v6 != database.v4 {
+		total += int(database.v6.tree.count)
+	}
 	progress := func(visited uint32) {
 		if o.Progress != nil {
-			o.Progress(int(before)+int(visited), int(locations.count))
+			o.Progress(before+int(visited), total)
 		}
 	}
 
 	v4 := &compiler{
-		locations: treeWalk{tree: locations, root: locations.v4, children: locations.children, progress: progress},
-		asns:      treeWalk{tree: asns, root: asns.v4, children: asns.children},
+		locations: database.v4.tree.walk4(),
+		asns:      asns.walk4(),
 		nets:      &o.Nets.prefixes.v4,
 		latency:   &o.Latency.prefixes.v4,
 		regions:   all,
 		width:     32,
 	}
+	v4.locations.progress = progress
+	all.use(database.v4)
 	if m.v4, err = v4.compile(); err != nil {
 		return err
 	}
+	all.finishIPv4()
 
-	before = v4.locations.visited
+	before = int(v4.locations.visited)
 	v6 := &compiler{
-		locations: treeWalk{tree: locations, root: locations.v6, children: locations.childrenIPv6, progress: progress},
-		asns:      treeWalk{tree: asns, root: asns.v6, children: asns.childrenIPv6},
+		locations: database.v6.tree.walk6(),
+		asns:      asns.walk6(),
 		nets:      &o.Nets.prefixes.v6,
 		latency:   &o.Latency.prefixes.v6,
 		regions:   all,
 		width:     128,
 	}
+	v6.locations.progress = progress
+	all.use(database.v6)
 	m.v6, err = v6.compile()
 	return err
 }
@@ -178,6 +186,7 @@ type compiler struct {
 	regions         *regionBuilder
 	width           int // length of addresses in bits
 	nodes           [tries][][2]uint32
+	others          prefixSources // for compileLocations
 }
 
 // prefixState is a prefix, with its position in each source.
@@ -208,8 +217,11 @@ func (f *compiler) compile() (made family, err error) {
 
 func (f *compiler) compilePrefix(p prefixState) (trieValues, error) {
 	p.nets, p.latency = f.nets.enter(p.nets, p.depth), f.latency.enter(p.latency, p.depth)
-	if p.nets.empty() && p.latency.empty() && !f.locations.tree.isNode(p.location) && !f.asns.tree.isNode(p.asn) {
-		return f.compileLeaf(&p)
+	if p.nets.empty() && p.latency.empty() && !f.asns.tree.isNode(p.asn) {
+		var values trieValues
+		f.others = f.sourcesOf(&p)
+		err := f.compileLocations(p.path, p.depth, p.location, &values)
+		return values, err
 	}
 
 	halves, err := f.split(&p)
@@ -226,7 +238,8 @@ func (f *compiler) compilePrefix(p prefixState) (trieValues, error) {
 		return right, err
 	}
 
-	return f.join(left, right, p.depth+1), nil
+	f.join(&left, &right, p.depth+1)
+	return left, nil
 }
 
 // trieValues has a value for each trie: a leaf whose depth is not set yet, or the position of a node.
@@ -239,32 +252,51 @@ const (
 	asnTrie
 	stateTrie
 	pointTrie
+	unknownTrie // 1: no source knows the address
 	tries
 )
 
-// compileLeaf returns the values for a prefix that no source divides any further.
-func (f *compiler) compileLeaf(p *prefixState) (trieValues, error) {
-	all := prefixSources{location: p.location, asn: p.asn}
-	if f.width == 32 {
-		all.share = 1 / float64(uint64(1)<<p.depth)
-	}
+// sourcesOf returns what the other sources say about a prefix that only the geo database divides any further.
+func (f *compiler) sourcesOf(p *prefixState) prefixSources {
+	all := prefixSources{asn: p.asn}
 	if rule, ok := f.nets.valueOf(p.nets); ok && f.nets.length[p.nets.covering-1] == 0 {
 		all.defaultRule = rule
 	} else {
 		all.rule = rule
 	}
-	if at, ok := f.latency.valueOf(p.latency); ok {
-		all.measured = f.regions.Latency.measuredAt(at)
+	all.measured, all.isMeasured = f.latency.valueOf(p.latency)
+	return all
+}
+
+// compileLocations is compilePrefix for a prefix that only the geo database divides. That holds for millions of
+// prefixes, so it copies nothing that it does not need. at is the position in the search tree.
+func (f *compiler) compileLocations(path bits, depth int, at uint32, values *trieValues) error {
+	if !f.locations.tree.isNode(at) {
+		record, err := f.regions.resolved(at, &f.others)
+		if err != nil {
+			return f.wrapError(&prefixState{path: path, depth: depth}, err)
+		}
+		if f.width == 32 {
+			record.pending += 1 << (32 - depth)
+		}
+		*values = record.values
+		return nil
 	}
 
-	v, err := f.regions.resolve(all)
+	halves, err := f.locations.split(at, f.width-depth)
 	if err != nil {
-		return v, f.wrapError(p, err)
+		return f.wrapError(&prefixState{path: path, depth: depth}, &Fault{FromDatabase, err})
 	}
-	for i := range v {
-		v[i] = leaf(v[i])
+
+	var right trieValues
+	if err := f.compileLocations(path, depth+1, halves[0], values); err != nil {
+		return err
 	}
-	return v, nil
+	if err := f.compileLocations(path.setBit(depth), depth+1, halves[1], &right); err != nil {
+		return err
+	}
+	f.join(values, &right, depth+1)
+	return nil
 }
 
 // split returns the two halves of a prefix.
@@ -287,16 +319,18 @@ func (f *compiler) split(p *prefixState) (halves [2]prefixState, err error) {
 }
 
 // join combines the values of the two halves of a prefix. Two equal leaves become one leaf. Any other pair becomes a
-// new node. depth is the prefix length of the halves.
-func (f *compiler) join(left, right trieValues, depth int) trieValues {
+// new node. depth is the prefix length of the halves. The result replaces left.
+func (f *compiler) join(left, right *trieValues, depth int) {
 	for i := range left {
 		if left[i] == right[i] && left[i]&leafBit != 0 {
 			continue
 		}
+		if len(f.nodes[i]) == cap(f.nodes[i]) { // append would grow a long list in small steps, and copy it each time
+			f.nodes[i] = slices.Grow(f.nodes[i], len(f.nodes[i]))
+		}
 		f.nodes[i] = append(f.nodes[i], [2]uint32{withDepth(left[i], depth), withDepth(right[i], depth)})
 		left[i] = uint32(len(f.nodes[i]) - 1)
 	}
-	return left
 }
 
 // wrapError adds the network to an error.
@@ -308,29 +342,37 @@ func (f *compiler) wrapError(p *prefixState, err error) error {
 // identifies a region. The maps cache results, because many networks have the same database record or rule.
 type regionBuilder struct {
 	Options
+	hasSources bool // without any, a resolver says no more than its client
+
 	list    []*steering.Region
 	byOrder map[string]uint32
 	key     []byte
 
-	middles   []Middle // by region: the middle of its clients
-	byRecord  map[uint32]recordInfo
+	middles   []Middle     // by region: the middle of its clients
+	landmarks [][]landmark // by region
+	locator   *locator     // of the family that is being compiled
+	byRecord  map[uint32]*recordInfo
+	records   []*recordInfo // the same, in the order of their first use
 	byASN     map[uint32]asInfo
 	countries numbering[steering.Country]
 	asns      numbering[uint32]
 	asNames   map[uint32]string
 	locations *locationBuilder
 
+	knownShares  []float64 // by region: its share of all IPv4 addresses, without the unknown ones
+	unknownShare float64
+
 	tableIndexes numbering[string] // by the order that the measurements give; 0: none
 	byAdjustment map[adjustment]uint32
 }
 
-// prefixSources has the data from all sources for one prefix. No source divides this prefix any further.
+// prefixSources has the data for one prefix from all sources but the geo database.
 type prefixSources struct {
-	location, asn uint32 // positions in the search trees
-	rule          uint32 // for the longest prefix in the nets file; 0: none
-	defaultRule   uint32 // applies if there is no other rule
-	measured      []measurement
-	share         float64 // of all IPv4 addresses
+	asn         uint32 // position in the search tree
+	rule        uint32 // for the longest prefix in the nets file; 0: none
+	defaultRule uint32 // applies if there is no other rule
+	measured    uint32 // for Latency.measuredAt
+	isMeasured  bool
 }
 
 // recordInfo has the results for one record in the geo database: mainly its region, its country, and that country's
@@ -339,6 +381,14 @@ type recordInfo struct {
 	region, country, rule uint32
 	state, point          uint32
 	location              vector // zero: unknown
+	landmark                     // its share counts only the addresses that stay in the region
+
+	// The following fields are for the last prefix that had the record. Most others get the same.
+	isResolved bool
+	others     prefixSources
+	values     trieValues
+	clientsAt  vector // the location, or that of a rule
+	pending    uint64 // IPv4 addresses with these values that are in no sum yet
 }
 
 // asInfo describes one autonomous system. asn is its index in regionBuilder.asns, and rule is the rule for it.
@@ -350,8 +400,8 @@ type adjustment struct{ region, rule, table uint32 }
 func newRegionBuilder(o Options) *regionBuilder {
 	r := &regionBuilder{
 		Options:      o,
+		hasSources:   o.Database != nil || o.ASNs != nil || o.Nets.Len() > 0 || o.Latency.Len() > 0,
 		byOrder:      map[string]uint32{},
-		byRecord:     map[uint32]recordInfo{},
 		byASN:        map[uint32]asInfo{},
 		asNames:      map[uint32]string{},
 		locations:    newLocationBuilder(),
@@ -363,6 +413,13 @@ func newRegionBuilder(o Options) *regionBuilder {
 	r.asns.number(0)
 	r.tableIndexes.number("")
 	return r
+}
+
+// use makes the following positions of records refer to a locator.
+func (r *regionBuilder) use(l *locator) {
+	if r.locator != l {
+		r.locator, r.byRecord, r.records = l, map[uint32]*recordInfo{}, nil
+	}
 }
 
 // nearest returns all colos, nearest first, or none without a network.
@@ -384,69 +441,128 @@ func (r *regionBuilder) forOrder(order []steering.ColoIndex) uint32 {
 
 	i := uint32(len(r.list))
 	r.list = append(r.list, steering.NewRegion(order).Numbered(i))
-	r.middles = append(r.middles, Middle{})
+	r.middles, r.knownShares = append(r.middles, Middle{}), append(r.knownShares, 0)
 	r.byOrder[string(r.key)] = i
 	return i
 }
 
-// resolve returns the values of the tries for a prefix. It applies the first of these rules that exists:
+// resolved returns a record, whose values are those for a prefix about which the other sources say this.
+func (r *regionBuilder) resolved(at uint32, others *prefixSources) (*recordInfo, error) {
+	record, err := r.forRecord(at)
+	if err != nil {
+		return nil, &Fault{FromDatabase, err}
+	}
+	if record.isResolved && record.others == *others {
+		return record, nil
+	}
+
+	r.countPending(record)
+	return record, r.resolve(record, *others)
+}
+
+// resolve sets the values of a record. It applies the first of these rules that exists:
 //
 //	the rule for the longest prefix
 //	the rule for the autonomous system
 //	the rule for the country
 //	the rule for 0.0.0.0/0 or ::/0
-func (r *regionBuilder) resolve(f prefixSources) (v trieValues, err error) {
-	from, err := r.forRecord(f.location)
-	if err != nil {
-		return v, &Fault{FromDatabase, err}
-	}
+func (r *regionBuilder) resolve(from *recordInfo, f prefixSources) error {
 	system, err := r.forASN(f.asn)
 	if err != nil {
-		return v, &Fault{FromASNs, fmt.Errorf("AS database: %w", err)}
+		return &Fault{FromASNs, fmt.Errorf("AS database: %w", err)}
+	}
+	var measured []measurement
+	if f.isMeasured {
+		measured = r.Latency.measuredAt(f.measured)
 	}
 
 	rule := cmp.Or(f.rule, system.rule, from.rule, f.defaultRule)
-	v = trieValues{
-		regionTrie:  r.adjustRegion(from.region, rule, f.measured),
+	v := trieValues{
+		regionTrie:  r.adjustRegion(from.region, rule, measured),
 		countryTrie: from.country,
 		asnTrie:     system.asn,
 		stateTrie:   from.state,
 		pointTrie:   from.point,
 	}
 
-	if matched := r.Nets.rules[rule]; matched.hasLocation {
-		from.location = onSphere(matched.location)
+	inDatabases := from.location != vector{} || from.country != 0 || system.asn != 0
+	inFiles := rule != 0 || f.isMeasured
+	if r.hasSources && !inDatabases && !inFiles {
+		v[unknownTrie] = 1
+	}
+
+	from.clientsAt = from.location
+	if matched := &r.Nets.rules[rule]; matched.hasLocation {
+		from.clientsAt = onSphere(matched.location)
 		if r.Traits&steering.TraitLocation != 0 {
 			v[pointTrie] = r.locations.points.number(matched.location.Point())
 		}
 	}
-	r.middles[v[regionTrie]].add(from.location, f.share)
-	return v, nil
+
+	for i := range v {
+		from.values[i] = leaf(v[i])
+	}
+	from.others, from.isResolved = f, true
+	return nil
+}
+
+// countPending adds the addresses that have got the present values of a record to the sums of their region.
+func (r *regionBuilder) countPending(record *recordInfo) {
+	region, share := record.values[regionTrie]&valueMask, float64(record.pending)/(1<<32)
+	record.pending = 0
+
+	r.middles[region].add(record.clientsAt, share)
+	if record.values[unknownTrie]&valueMask != 0 {
+		r.unknownShare += share
+	} else {
+		r.knownShares[region] += share
+	}
+	if region == record.region {
+		record.share += share
+	}
+}
+
+// finishIPv4 completes the sums. It takes the records in a fixed order, so that all nodes round alike.
+func (r *regionBuilder) finishIPv4() {
+	for _, record := range r.records {
+		r.countPending(record)
+	}
+	r.findLandmarks()
 }
 
 // forRecord returns the region and the country of a record. Clients without a known location get the fallback region.
-func (r *regionBuilder) forRecord(at uint32) (recordInfo, error) {
-	if r.Database == nil {
-		return recordInfo{}, nil
-	}
+func (r *regionBuilder) forRecord(at uint32) (*recordInfo, error) {
 	if o, ok := r.byRecord[at]; ok {
 		return o, nil
 	}
 
-	p, err := r.Database.locationAt(at)
+	o, err := r.readRecord(at)
 	if err != nil {
-		return recordInfo{}, err
+		return nil, err
+	}
+	r.byRecord[at], r.records = o, append(r.records, o)
+	return o, nil
+}
+
+func (r *regionBuilder) readRecord(at uint32) (*recordInfo, error) {
+	if r.Database == nil {
+		return &recordInfo{}, nil
+	}
+
+	p, err := r.locator.locationAt(at)
+	if err != nil {
+		return nil, err
 	}
 
 	country := p.countryCode()
-	o := recordInfo{country: r.countries.number(country), rule: r.Nets.countries[country].rule}
+	o := &recordInfo{country: r.countries.number(country), rule: r.Nets.countries[country].rule}
 	if p.source != unknown {
 		o.region, o.location = r.forOrder(r.nearest(p.location)), onSphere(p.location)
+		o.landmark = landmark{at: p.location, in: country}
 	}
 
 	if r.Traits&(steering.TraitState|steering.TraitLocation) != 0 {
-		var d details
-		_, _ = r.Database.decode(at, &d) // ignore errors: the database is usable without these details
+		d := r.locator.detailsAt(at)
 		if r.Traits&steering.TraitState != 0 {
 			o.state = r.locations.stateOf(p, &d)
 		}
@@ -455,7 +571,6 @@ func (r *regionBuilder) forRecord(at uint32) (recordInfo, error) {
 		}
 	}
 
-	r.byRecord[at] = o
 	return o, nil
 }
 

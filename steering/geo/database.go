@@ -1,13 +1,10 @@
 package geo
 
 import (
-	"bytes"
 	"cmp"
-	"compress/gzip"
 	_ "embed" // the data below
 	"encoding/binary"
 	"fmt"
-	"io"
 	"math"
 	"net/netip"
 	"strconv"
@@ -20,9 +17,25 @@ import (
 	"leeward/steering"
 )
 
-// Database finds the location of an address. It keeps a MaxMind DB in memory. It is immutable, so several goroutines
-// may use it.
-type Database struct {
+// Database finds the location of an address. It keeps a MaxMind DB or the built-in map in memory. It is immutable, so
+// several goroutines may use it.
+type Database struct{ v4, v6 *locator }
+
+// locator locates the addresses of a family.
+type locator struct {
+	name string
+	tree *searchTree
+	records
+}
+
+// records reads the record that an entry of a search tree points to.
+type records interface {
+	locationAt(at uint32) (recordLocation, error)
+	detailsAt(at uint32) details
+}
+
+// mmdbRecords has the records of a MaxMind DB.
+type mmdbRecords struct {
 	mmdb
 	countries map[string]steering.Location
 }
@@ -32,7 +45,7 @@ type Database struct {
 // In MaxMind's layout, records need location.latitude and location.longitude, or country.iso_code. In a flat layout,
 // they need latitude and longitude, lat and lng, country_code, or country. A database without any of these is an error.
 func Open(data []byte) (*Database, error) {
-	d := &Database{}
+	d := &mmdbRecords{}
 	var err error
 	if d.mmdb, err = openMMDB(data); err != nil {
 		return nil, err
@@ -49,7 +62,8 @@ func Open(data []byte) (*Database, error) {
 		return nil, err
 	}
 
-	return d, nil
+	both := &locator{name: d.name, tree: &d.tree, records: d}
+	return &Database{v4: both, v6: both}, nil
 }
 
 // locationAt returns the location in the record that an entry of the search tree points to.
@@ -58,7 +72,7 @@ func Open(data []byte) (*Database, error) {
 //	coordinates                       these coordinates
 //	only a known country              the location of the country
 //	neither                           unknown
-func (d *Database) locationAt(at uint32) (recordLocation, error) {
+func (d *mmdbRecords) locationAt(at uint32) (recordLocation, error) {
 	var r record
 	if found, err := d.decode(at, &r); !found {
 		return recordLocation{}, err
@@ -78,17 +92,36 @@ func (d *Database) locationAt(at uint32) (recordLocation, error) {
 	return p, nil
 }
 
+// detailsAt returns the details in a record. It ignores errors, because the database is usable without them.
+func (d *mmdbRecords) detailsAt(at uint32) (found details) {
+	_, _ = d.decode(at, &found)
+	return found
+}
+
+// locatorFor returns the locator for the family of an address. An IPv4-mapped address counts as IPv4.
+func (d *Database) locatorFor(addr netip.Addr) *locator {
+	if addr.Unmap().Is4() {
+		return d.v4
+	}
+	return d.v6
+}
+
+func (l *locator) locate(addr netip.Addr) (recordLocation, error) {
+	return l.locationAt(l.tree.find(addr))
+}
+
 // Locate returns the location of an address. by names the source, such as "GeoLite2-City: 51.5, -0.1" or "country GB".
 // If the location is unknown, ok is false, and by says why. An IPv4-mapped address counts as IPv4.
 func (d *Database) Locate(addr netip.Addr) (loc steering.Location, by string, ok bool) {
-	p, err := d.locationAt(d.tree.find(addr))
+	l := d.locatorFor(addr)
+	p, err := l.locate(addr)
 	switch {
 	case !addr.IsValid():
 		return loc, "no address", false
 	case err != nil:
 		return loc, err.Error(), false
 	}
-	return p.location, p.describe(d.name), p.source != unknown
+	return p.location, p.describe(l.name), p.source != unknown
 }
 
 // record has the fields that are read from a database, in all layouts.
@@ -161,6 +194,7 @@ type recordLocation struct {
 	location steering.Location
 	source   locationSource
 	country  string // code, or ""
+	city     string // only for byArea
 }
 
 // locationSource says which fields of a record gave the location.
@@ -170,6 +204,7 @@ const (
 	unknown locationSource = iota
 	byCoordinates
 	byCountry
+	byArea
 )
 
 // countryCode returns the country, or the zero value if the code is not assigned.
@@ -185,6 +220,8 @@ func (p recordLocation) describe(database string) string {
 	switch {
 	case p.source == byCoordinates:
 		return fmt.Sprintf("%s: %s", database, formatLocation(p.location))
+	case p.source == byArea:
+		return fmt.Sprintf("%s, near %s", database, nameOfArea(p.city, p.country))
 	case p.source == byCountry:
 		return "country " + p.country
 	case p.country != "":
@@ -355,6 +392,12 @@ func (t *searchTree) find(addr netip.Addr) uint32 {
 	return at
 }
 
+// walk4 returns a walk through the tree of IPv4.
+func (t *searchTree) walk4() treeWalk { return treeWalk{tree: t, root: t.v4, children: t.children} }
+
+// walk6 returns a walk through the tree of IPv6.
+func (t *searchTree) walk6() treeWalk { return treeWalk{tree: t, root: t.v6, children: t.childrenIPv6} }
+
 // treeWalk visits the tree of one family once. An empty tree has no nodes to visit.
 type treeWalk struct {
 	tree     *searchTree
@@ -382,6 +425,16 @@ func (w *treeWalk) split(at uint32, bitsLeft int) ([2]uint32, error) {
 		w.progress(w.visited)
 	}
 	return w.children(at), nil
+}
+
+// hasRecord reports whether any address below an entry has a record. A damaged tree counts as having one, so that
+// Compile reports it.
+func (w *treeWalk) hasRecord(at uint32, bitsLeft int) bool {
+	if !w.tree.isNode(at) {
+		return at != w.tree.count
+	}
+	halves, err := w.split(at, bitsLeft)
+	return err != nil || w.hasRecord(halves[0], bitsLeft-1) || w.hasRecord(halves[1], bitsLeft-1)
 }
 
 // ASNs finds the AS number of an address. It keeps a MaxMind DB in memory. It is immutable and safe for concurrent use.
@@ -440,29 +493,6 @@ func asNumber(field any) (uint32, error) {
 		return 0, fmt.Errorf("AS number %v has type %T: must be a number below 2^32", field, field)
 	}
 	return uint32(n), nil
-}
-
-//go:embed data/country.mmdb.gz
-var countryMap []byte
-
-// Embedded opens the country map that is part of the program. It knows in which country a network is registered.
-// data/README.md names its source and licence. Each call decompresses 8 MB.
-func Embedded() (*Database, error) {
-	r, err := gzip.NewReader(bytes.NewReader(countryMap))
-	if err != nil {
-		return nil, fmt.Errorf("embedded country map: %w", err)
-	}
-	data, err := io.ReadAll(r)
-	if err != nil {
-		return nil, fmt.Errorf("embedded country map: %w", err)
-	}
-
-	d, err := Open(data)
-	if err != nil {
-		return nil, fmt.Errorf("embedded country map: %w", err)
-	}
-	d.name = "the embedded country map"
-	return d, nil
 }
 
 //go:embed data/countries.csv

@@ -20,6 +20,10 @@ func (m *Map) FlatOrigins() [3][]byte {
 	return [...][]byte{m.flat(countryTrie), m.flat(stateTrie), m.flat(asnTrie)}
 }
 
+// FlatUnknown returns an array like that of Flat. Its leaves have the number 0 if the map knows their addresses without
+// any detour, and otherwise 1. See Knows.
+func (m *Map) FlatUnknown() []byte { return m.flat(unknownTrie) }
+
 // OriginByNumbers returns the origin for three numbers from FlatOrigins. The number 0 means unknown.
 func (m *Map) OriginByNumbers(n [3]uint32) steering.Origin {
 	return steering.Origin{Country: m.countries[n[0]], State: m.states[n[1]].State, ASN: m.asns[n[2]]}

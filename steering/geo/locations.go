@@ -84,7 +84,7 @@ func (o *Options) locateColo(colo steering.Colo) (steering.Location, bool) {
 		for _, prefix := range uplink.Prefixes {
 			var found recordLocation
 			if o.Database != nil {
-				found, _ = o.Database.locationAt(o.Database.tree.find(prefix.Addr()))
+				found, _ = o.Database.locatorFor(prefix.Addr()).locate(prefix.Addr())
 			}
 
 			from := steering.Origin{Country: found.countryCode()}

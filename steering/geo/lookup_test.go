@@ -92,14 +92,15 @@ func TestPlaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := compile(t, geo.Options{Database: embedded(t), Network: n, Fallback: amsterdam, Nets: nets})
+	m := compile(t, geo.Options{Database: embedded(t), Network: n, Fallback: amsterdam, Nets: nets,
+		Traits: steering.TraitLocation})
 	type sum struct{ x, y, z float64 }
 	sums := map[*steering.Region]sum{}
 	d := embedded(t)
 	for at := uint64(0); at < 1<<32; {
 		addr := netip.AddrFrom4([4]byte{byte(at >> 24), byte(at >> 16), byte(at >> 8), byte(at)})
 		region, depth := m.Lookup(addr)
-		_, deep := m.Country(addr)
+		_, deep := m.At(addr)
 		depth = max(depth, deep, 8)
 		loc, _, known := d.Locate(addr)
 		if addr.As4()[0] == 133 {
@@ -153,13 +154,13 @@ func TestPlaceOnTheDateLine(t *testing.T) {
 	}
 }
 
-// The shares are those that the test finds when it looks up all IPv4 addresses.
+// The shares are those that the test finds when it looks up all IPv4 addresses that the map knows.
 func TestShares(t *testing.T) {
 	n := network(t, demo...)
 	asns := openASNs(t, write(t, mmdbwriter.Options{}, entry{"10.0.0.0/9", maxmindASN(64496)}, entry{"192.0.2.128/25", maxmindASN(64497)}))
 	m := compile(t, geo.Options{Database: embedded(t), ASNs: asns, Network: n, Fallback: amsterdam})
 	for _, row := range []struct{ country, asn bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
-		want := map[geo.Class]float64{}
+		want, inUse := map[geo.Class]float64{}, 0.0
 		for at := uint64(0); at < 1<<32; {
 			addr := netip.AddrFrom4([4]byte{byte(at >> 24), byte(at >> 16), byte(at >> 8), byte(at)})
 			region, depth := m.Lookup(addr)
@@ -171,8 +172,15 @@ func TestShares(t *testing.T) {
 			if row.asn {
 				c.Origin.ASN = origin.ASN
 			}
-			want[c] += 1 / float64(uint64(1)<<depth)
+			known, ofKnown := m.Knows(addr)
+			if depth = max(depth, ofKnown); known {
+				want[c] += 1 / float64(uint64(1)<<depth)
+				inUse += 1 / float64(uint64(1)<<depth)
+			}
 			at += 1 << (32 - depth)
+		}
+		for c := range want {
+			want[c] /= inUse
 		}
 		got := m.Shares(row.country, row.asn)
 		total := 0.

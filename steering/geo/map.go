@@ -21,6 +21,11 @@ type Map struct {
 	middles  []Middle                  // by region
 	v4, v6   family
 
+	landmarks    [][]landmark // by region
+	nearest      []float64    // by colo, see NearestShares
+	unknownShare float64      // of all IPv4 addresses
+	builtIn      []string     // the address families that the built-in map locates
+
 	countries []steering.Country // the first means unknown
 	asns      []uint32           // the first means unknown
 	states    []steering.Origin  // the first means unknown
@@ -42,6 +47,21 @@ func (m *Map) Lookup(addr netip.Addr) (*steering.Region, int) {
 	region, depth := m.find(addr, regionTrie)
 	return m.regions[region], depth
 }
+
+// Knows reports whether any source says something about an address, and returns the scope of that result, like Lookup.
+// A map without sources knows all addresses. Knows does not allocate or lock.
+func (m *Map) Knows(addr netip.Addr) (known bool, depth int) {
+	unknown, depth := m.find(addr, unknownTrie)
+	if unknown == 0 || !m.HasDetours() {
+		return unknown == 0, depth
+	}
+
+	region, ofRegion := m.Lookup(addr)
+	return region != region.Plain(), max(depth, ofRegion)
+}
+
+// BuiltIn returns the address families that the built-in map locates: "IPv4", "IPv6", both or none.
+func (m *Map) BuiltIn() []string { return m.builtIn }
 
 // Country returns the country of a client and its scope, like Lookup. An unknown country is the zero value. An
 // IPv4-mapped address counts as IPv4. Country does not allocate or lock.
@@ -368,7 +388,7 @@ type Class struct {
 	At     steering.Point
 }
 
-// Shares returns the share of all IPv4 addresses in each class. The sum is 1. If country or asn is true, clients with
+// Shares returns the share of the IPv4 addresses in use in each class. The sum is 1. If country or asn is true, clients with
 // different countries or AS numbers are in different classes.
 func (m *Map) Shares(country, asn bool) map[Class]float64 {
 	var by steering.Traits
@@ -397,9 +417,11 @@ func (m *Map) SharesBy(by steering.Traits) map[Class]float64 {
 		asnTrie:     root(asnTrie, steering.TraitAS),
 		stateTrie:   root(stateTrie, steering.TraitState),
 		pointTrie:   root(pointTrie, steering.TraitLocation),
+		unknownTrie: m.v4[unknownTrie].root,
 	}
 	sums := map[trieValues]float64{}
 	m.v4.addShares(sums, roots, 1)
+	dropUnused(sums)
 
 	shares := map[Class]float64{}
 	for at, part := range sums {
@@ -418,12 +440,57 @@ func (m *Map) SharesBy(by steering.Traits) map[Class]float64 {
 	return shares
 }
 
+// A map that knows more than this share of all IPv4 addresses covers the Internet. The rest is private or not in use.
+const wholeInternet = 0.5
+
+// CoversInternet reports whether the map knows most IPv4 addresses.
+func (m *Map) CoversInternet() bool { return 1-m.unknownShare > wholeInternet }
+
+// dropUnused removes the unknown addresses from shares, if the map covers the Internet.
+func dropUnused(sums map[trieValues]float64) {
+	known := 0.0
+	for at, part := range sums {
+		if at[unknownTrie] == 0 {
+			known += part
+		}
+	}
+	if known <= wholeInternet {
+		return
+	}
+
+	for at := range sums {
+		if sums[at] /= known; at[unknownTrie] != 0 {
+			delete(sums, at)
+		}
+	}
+}
+
+// NearestShares returns for each colo the share of the IPv4 addresses that get it first, like Shares.
+func (m *Map) NearestShares() []float64 { return m.nearest }
+
+// sumNearest computes the result of NearestShares.
+func (m *Map) sumNearest(all *regionBuilder) []float64 {
+	sums := map[trieValues]float64{{unknownTrie: 1}: m.unknownShare}
+	for region, share := range all.knownShares {
+		sums[trieValues{regionTrie: uint32(region)}] = share
+	}
+	dropUnused(sums)
+
+	shares := make([]float64, len(m.colos))
+	for at, share := range sums {
+		if order := m.regions[at[regionTrie]].Order(); len(order) > 0 {
+			shares[order[0]] += share
+		}
+	}
+	return shares
+}
+
 // If a map has more than manyPoints locations, SharesBy rounds them to multiples of grid degrees.
 const manyPoints, grid = 1000, 3
 
 // addShares adds to sums the shares of all clients below these entries, one entry in each trie.
 func (f *family) addShares(sums map[trieValues]float64, at trieValues, part float64) {
-	if at[regionTrie]&at[countryTrie]&at[asnTrie]&at[stateTrie]&at[pointTrie]&leafBit != 0 {
+	if at[regionTrie]&at[countryTrie]&at[asnTrie]&at[stateTrie]&at[pointTrie]&at[unknownTrie]&leafBit != 0 {
 		for i := range at {
 			at[i] &= valueMask // only the numbers in the leaves count, not their depths
 		}

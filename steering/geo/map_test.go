@@ -25,11 +25,11 @@ func TestEmbeddedMapSendsCountriesToTheirNearestColo(t *testing.T) {
 	n := network(t, demo...)
 	m := compile(t, geo.Options{Database: embedded(t), Network: n, Fallback: amsterdam})
 	for _, row := range []struct{ prefix, colo, by string }{
-		{"81.2.69.0/24", "lhr", "country GB"},
-		{"8.8.8.0/24", "iad", "country US"},
-		{"133.11.0.0/16", "nrt", "country JP"},
-		{"2400:4000::/32", "nrt", "country JP"},
-		{"127.0.0.0/8", "ams", "default: no location in the embedded country map"},
+		{"81.2.69.0/24", "lhr", "the built-in map, near London (GB)"},
+		{"8.8.8.0/24", "sjc", "the built-in map, near San Jose (US)"},
+		{"133.11.0.0/16", "nrt", "the built-in map, near Tokyo (JP)"},
+		{"2400:4000::/32", "nrt", "the built-in map, near Tokyo (JP)"},
+		{"127.0.0.0/8", "ams", "default: no location in the built-in map"},
 	} {
 		p := netip.MustParsePrefix(row.prefix)
 		region, depth := m.Lookup(p.Addr())

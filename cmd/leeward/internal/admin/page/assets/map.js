@@ -31,8 +31,7 @@ export function mapCard(rrset) {
     h('div', { id: 'map', class: 'map' }, drawMap(flows?.flows ?? [], compare)),
     legend(compare),
     flows && flowsInWords(flows, before, compare),
-    h('p', { class: 'below' }, 'Map: Natural Earth. The built-in client map uses data of the ',
-      h('a', { href: 'https://www.nro.net', rel: 'noreferrer' }, 'NRO'), '; IP Geolocation by ',
+    h('p', { class: 'below' }, 'Map: Natural Earth. IP Geolocation by ',
       h('a', { href: 'https://db-ip.com', rel: 'noreferrer' }, 'DB-IP'), '.'))
 }
 

@@ -1,0 +1,66 @@
+package geo
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"leeward/internal/areas"
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// landmark is a location of the geo database. Those with the most clients give a region its name.
+type landmark struct {
+	at    steering.Location
+	in    steering.Country
+	share float64 // of all IPv4 addresses
+}
+
+func largestFirst(a, b landmark) int { return cmp.Compare(b.share, a.share) }
+
+const (
+	landmarksKept = 8 // of each region; several may lie in one area
+	citiesInName  = 3
+)
+
+// findLandmarks keeps the largest landmarks of each region.
+func (r *regionBuilder) findLandmarks() {
+	r.landmarks = make([][]landmark, len(r.list))
+	for _, record := range r.records {
+		if record.share > 0 && record.location != (vector{}) {
+			r.landmarks[record.region] = append(r.landmarks[record.region], record.landmark)
+		}
+	}
+
+	for i, list := range r.landmarks {
+		slices.SortStableFunc(list, largestFirst)
+		r.landmarks[i] = slices.Clone(list[:min(len(list), landmarksKept)])
+	}
+}
+
+// Name returns the large cities near most clients of some regions, such as "Tokyo, Seoul, Osaka". It returns "" if the
+// regions have only IPv6 clients, or none with a known location.
+func (m *Map) Name(regions ...*steering.Region) string {
+	var all []landmark
+	for _, number := range util.Unique(util.Map(regions, (*steering.Region).Number)) {
+		if int(number) < len(m.landmarks) {
+			all = append(all, m.landmarks[number]...)
+		}
+	}
+	slices.SortStableFunc(all, largestFirst)
+
+	for _, r := range regions {
+		if middle, ok := m.Place(r); ok && len(all) == 0 { // only the nets file locates these clients
+			all = append(all, landmark{at: middle})
+		}
+	}
+
+	list, _ := areas.ReadList(strings.NewReader(areasCSV)) // the list is part of the program
+	var cities []string
+	for i := 0; i < len(all) && len(cities) < citiesInName; i++ {
+		area := nearestArea(list, all[i].at, all[i].in)
+		cities = util.AppendNew(cities, cmp.Or(area.City, area.Country))
+	}
+	return strings.Join(cities, ", ")
+}
