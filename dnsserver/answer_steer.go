@@ -96,14 +96,16 @@ func (a *responder) countTarget(rs *outRRset, run *steering.Run) {
 //	data that the map still lacks       length of the client subnet; the TTL is short, too
 //	none of these                       0
 //
+// A scope other than 0 never covers both addresses that the client map knows and addresses that it does not know.
+//
 // The hash matters while a colo is full, while clients return to a colo, and for policies with weights or count=. The
 // location does not matter if all addresses have the same location, or if spare= did not use it.
 func (a *responder) choose(reach *steering.Reach, client *steering.Client, choice *steering.Choice) {
-	view, addr := a.view, a.clientAddr()
+	view, where := a.view, a.whereabouts()
 	var region *steering.Region
 	depth, sliced := 0, view.Verdicts.Sliced() || reach.Sliced()
 	if reach.InColos() || sliced || view.Asked != nil || a.trace != nil {
-		region, depth = view.Map.Lookup(addr)
+		region, depth = where.region(view)
 	}
 	if a.ahead.hasGroup() {
 		region, depth = a.ahead.Region, 1
@@ -112,7 +114,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 
 	sliceDepth, traitDepth := depth, 0
 	if sliced = sliced || region.Sliced(); sliced {
-		client.Key, sliceDepth = steering.KeyOf(addr, depth)
+		client.Key, sliceDepth = steering.KeyOf(where.client, depth)
 	}
 
 	traits, regional := reach.ClientTraits(), reach.InColos()
@@ -125,7 +127,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 		}
 	}
 	if traits != 0 {
-		traitDepth = view.lookUp(addr, traits, reach.Policy(), client)
+		traitDepth = where.traits(view, traits, reach.Policy(), client)
 	}
 	if a.ahead.hasGroup() {
 		client.Key, client.Origin = a.ahead.Key, a.ahead.Origin
@@ -134,7 +136,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 	*choice = reach.Choose(*client, view.Verdicts, view.Preempt)
 	if choice.AnyPlace && traits&steering.TraitLocation != 0 {
 		traits &^= steering.TraitLocation
-		traitDepth = view.lookUp(addr, traits, reach.Policy(), client)
+		traitDepth = where.traits(view, traits, reach.Policy(), client)
 	}
 	a.noteChoice(reach, choice)
 
@@ -166,7 +168,7 @@ func (a *responder) choose(reach *steering.Reach, client *steering.Client, choic
 		depth = 0
 	}
 
-	a.narrowScope(addr, max(depth, traitDepth))
+	a.narrowScope(where.client, max(depth, traitDepth, where.depth))
 }
 
 // narrowScope raises the scope of the response to at least this prefix length around the client.
@@ -187,14 +189,6 @@ func (a *responder) describe(reach *steering.Reach, client *steering.Client) {
 	if client.Sender = a.client; a.ahead != nil {
 		a.ahead.differ = a.ahead.differ || at || draw || sender
 	}
-}
-
-// clientAddr returns the address to choose a colo for: the client subnet, or the address that sent the query.
-func (a *responder) clientAddr() netip.Addr {
-	if addr, ok := a.query.edns.subnet.addr(); ok {
-		return addr
-	}
-	return a.client
 }
 
 // noteChoice remembers whether a choice lacked a healthy colo or relied on old health data. The extended error of the

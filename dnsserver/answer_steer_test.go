@@ -155,6 +155,14 @@ func randomAddress(draw *rand.Rand, p netip.Prefix) netip.Addr {
 // TTL.
 func (w *world) answerFor(t *testing.T, name string, subnet netip.Prefix) (addrs []string, scope int) {
 	t.Helper()
+	return w.answerThrough(t, netip.MustParseAddr("192.0.2.99"), name, subnet)
+}
+
+// answerThrough is like answerFor, for the client of a resolver.
+func (w *world) answerThrough(
+	t *testing.T, resolver netip.Addr, name string, subnet netip.Prefix,
+) (addrs []string, scope int) {
+	t.Helper()
 	m := new(dns.Msg).SetQuestion(name, dns.TypeA)
 	family := uint16(2)
 	if subnet.Addr().Is4() {
@@ -168,7 +176,7 @@ func (w *world) answerFor(t *testing.T, name string, subnet netip.Prefix) (addrs
 	}
 	var response dns.Msg
 	var named []string
-	if err := response.Unpack(w.server.Answer(query, netip.MustParseAddr("192.0.2.99"), UDP, nil)); err != nil {
+	if err := response.Unpack(w.server.Answer(query, resolver, UDP, nil)); err != nil {
 		t.Fatal(err)
 	}
 	for _, rr := range response.Answer {

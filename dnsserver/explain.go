@@ -171,6 +171,7 @@ func (v *View) explain(name zones.Name, qtype uint16, asker Asker, tr *trace) (*
 		return nil, fmt.Errorf("reading the answer for %s: %w", name, err)
 	}
 
+	where := a.whereabouts()
 	e := &Explanation{
 		Name:   name.String(),
 		Type:   zones.TypeName(qtype),
@@ -178,7 +179,7 @@ func (v *View) explain(name zones.Name, qtype uint16, asker Asker, tr *trace) (*
 		Colos:  []ExplainedColo{},
 		Answer: []string{},
 		Rcode:  dns.RcodeToString[rcode],
-		Client: explainClient(tr.locate, asker, a.clientAddr()),
+		Client: explainClient(tr.locate, asker, where),
 		Steps:  tr.steps,
 	}
 
@@ -200,7 +201,7 @@ func (v *View) explain(name zones.Name, qtype uint16, asker Asker, tr *trace) (*
 	}
 
 	if tr.set != nil {
-		e.explainSteered(v, tr, a.clientAddr())
+		e.explainSteered(v, tr, asker, where)
 	} else {
 		e.explainUnsteered(rcode, &a)
 	}
@@ -243,8 +244,8 @@ func questionFor(name zones.Name, qtype uint16, subnet netip.Prefix) []byte {
 	return append(m, octets...)
 }
 
-// explainClient describes the client. addr is the address that the choice depends on.
-func explainClient(locate *geo.Map, asker Asker, addr netip.Addr) ExplainedClient {
+// explainClient describes the client.
+func explainClient(locate *geo.Map, asker Asker, where whereabouts) ExplainedClient {
 	c := ExplainedClient{Address: asker.Resolver.String(), Source: "resolver"}
 	if asker.Subnet.Bits() > 0 {
 		c.Address, c.Source = asker.Subnet.String(), "ecs"
@@ -254,7 +255,10 @@ func explainClient(locate *geo.Map, asker Asker, addr netip.Addr) ExplainedClien
 		c.LocatedBy = "nothing: no colos are configured"
 		return c
 	}
-	at, by, ok := locate.Explain(addr)
+	at, by, ok := locate.Explain(where.addr)
+	if known, _ := locate.Knows(where.addr); known && where.usesResolver() {
+		by = fmt.Sprintf("its resolver %s, %s", asker.Resolver, by)
+	}
 	if c.LocatedBy = by; ok {
 		c.Location = &ExplainedLocation{at.Lat, at.Lon}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // explainSteered explains a steered answer.
-func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
+func (e *Explanation) explainSteered(view *View, tr *trace, asker Asker, where whereabouts) {
 	n, region := view.Network, tr.client.Region
 	first := steering.Colo{Name: "nowhere"}
 	if len(region.Order()) > 0 {
@@ -33,8 +33,15 @@ func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
 
 	e.Row = int(tr.choice.Row)
 	e.Region = regionName(n, region)
-	switch reach := tr.set.Reach(); {
-	case reach.ByAddress() && !reach.Spans():
+	reach := tr.set.Reach()
+	ignoresDistance := reach.ByAddress() && !reach.Spans()
+	if where.usesResolver() && (!ignoresDistance || reach.ClientTraits() != 0) {
+		e.Steps = append(e.Steps, fmt.Sprintf("no source locates the client subnet %s, so its resolver %s counts",
+			asker.Subnet, asker.Resolver))
+	}
+
+	switch {
+	case ignoresDistance:
 	case !reach.InColos() && e.Client.Location == nil:
 		e.Steps = append(e.Steps, fmt.Sprintf("the location of client %s is unknown", e.Client.Address))
 	default:
@@ -57,7 +64,7 @@ func (e *Explanation) explainSteered(view *View, tr *trace, addr netip.Addr) {
 			e.Steps = append(e.Steps, "the policy pins the client: "+pin)
 		}
 	}
-	e.Steps = append(e.Steps, detourSteps(view, tr, addr)...)
+	e.Steps = append(e.Steps, detourSteps(view, tr, where.addr)...)
 	partial := view.Verdicts.MovedBy(&tr.choice)
 	for _, place := range partial {
 		e.Steps = append(e.Steps, fmt.Sprintf("%s is drained for some clients, and this is one of them", place))

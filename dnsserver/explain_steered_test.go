@@ -86,9 +86,9 @@ func TestExplainDetour(t *testing.T) {
 
 // TestForecastsWithDetours moves one /16 away from nrt/eastlink, wholly or half, and checks the shares.
 func TestForecastsWithDetours(t *testing.T) {
-	const network = 1.0 / (1 << 16)
 	w, client := newWorld(t), netip.MustParsePrefix("133.11.5.0/24") // near nrt
 	plain := w.view.Map
+	network := 1.0 / (1 << 16) / knownShare(plain)
 	w.network.Colos()[coloAms].Capacity = 1e6 // so that demand is counted
 	f := w.overloadFacts(t)
 	for _, h := range f.Sheets {

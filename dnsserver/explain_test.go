@@ -145,7 +145,7 @@ func TestExplainPreempted(t *testing.T) {
 	w.view.Preempt = true
 	w.publish(f)
 	e, err := w.server.Explain("\x03www\x07example\x03com\x00", dns.TypeA, Asker{Subnet: netip.MustParsePrefix("81.2.69.0/24")})
-	if steps := strings.Join(e.Steps, "\n"); err != nil || !strings.Contains(steps, "lhr (24 km) is passed over: northway at-risk: ") || !strings.Contains(steps, "; another colo has a better uplink") {
+	if steps := strings.Join(e.Steps, "\n"); err != nil || !strings.Contains(steps, "lhr (23 km) is passed over: northway at-risk: ") || !strings.Contains(steps, "; another colo has a better uplink") {
 		t.Errorf("%v\n%s", err, steps)
 	}
 }
@@ -161,8 +161,8 @@ func TestExplainSteps(t *testing.T) {
 	steps := strings.Join(e.Steps, "\n")
 	for _, want := range []string{
 		"www.example.com.: zone example.com. has the records",
-		"client 81.2.69.0/24 is located by country GB",
-		"lhr (24 km) is passed over: northway drained: ",
+		"client 81.2.69.0/24 is located by the built-in map, near London (GB)",
+		"lhr (23 km) is passed over: northway drained: ",
 		"ams is the nearest colo with an address on an uplink that is down but not drained, because all are down (row 3)",
 	} {
 		if !strings.Contains(steps, want) {
@@ -236,7 +236,7 @@ func TestExplainRamp(t *testing.T) {
 		back         int
 		colo, answer string
 	}{
-		{86, "lhr (24 km) is passed over: its clients are returning, 86 % are back, and this client returns at 87 %", "127.1.1.1"},
+		{86, "lhr (23 km) is passed over: its clients are returning, 86 % are back, and this client returns at 87 %", "127.1.1.1"},
 		{87, "lhr is the nearest colo with an address on an uplink that is up or at risk (row 1)", "127.2.1.1"},
 	} {
 		f := w.facts(t, nil, nil)

@@ -18,20 +18,35 @@ import (
 // groupClients groups all IPv4 addresses by region and origin. Each group has a sample client and its share of the
 // addresses.
 func groupClients(m *geo.Map) map[geo.Class]*someone {
-	all := map[geo.Class]*someone{}
+	all, inUse := map[geo.Class]*someone{}, knownShare(m)
 	for at := uint64(0); at < 1<<32; {
 		addr := netip.AddrFrom4([4]byte{byte(at >> 24), byte(at >> 16), byte(at >> 8), byte(at)})
 		region, depth := m.Lookup(addr)
 		origin, deep := m.Origin(addr)
-		depth = max(depth, deep)
+		known, ofKnown := m.Knows(addr)
+		depth = max(depth, deep, ofKnown)
+		if at += 1 << (32 - depth); !known {
+			continue
+		}
+
 		class := geo.Class{Region: region, Origin: origin}
 		if all[class] == nil {
 			all[class] = &someone{client: netip.PrefixFrom(addr, depth)}
 		}
-		all[class].part += 1 / float64(uint64(1)<<depth)
-		at += 1 << (32 - depth)
+		all[class].part += 1 / float64(uint64(1)<<depth) / inUse
 	}
 	return all
+}
+
+// knownShare returns the share of all IPv4 addresses that a map knows.
+func knownShare(m *geo.Map) (share float64) {
+	for at := uint64(0); at < 1<<32; {
+		known, depth := m.Knows(netip.AddrFrom4([4]byte{byte(at >> 24), byte(at >> 16), byte(at >> 8), byte(at)}))
+		if at += 1 << (32 - depth); known {
+			share += 1 / float64(uint64(1)<<depth)
+		}
+	}
+	return share
 }
 
 type someone struct {

@@ -84,7 +84,8 @@ func TestMovedDemand(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if colo := flows.Colos[lhr]; !is(flows.MovedDemand) || !is(colo.BeforeDemand) || colo.NowDemand != 0 || flows.Moved > .5 {
+		colo, allMoved := flows.Colos[lhr], math.Abs(flows.Moved-w.view.Map.NearestShares()[lhr]) < 1e-9
+		if !is(flows.MovedDemand) || !is(colo.BeforeDemand) || colo.NowDemand != 0 || !allMoved {
 			t.Errorf("%d queries a minute: %g of them moved, and %g of all addresses; %+v", rate, flows.MovedDemand, flows.Moved, colo)
 		}
 	}

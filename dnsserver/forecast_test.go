@@ -51,11 +51,11 @@ func TestWhatIf(t *testing.T) {
 	w.publish(steering.Facts{})
 	for _, row := range []struct{ down, drained, want string }{
 		{"colo:lhr", "", `below.inner below.origin lhr>fallback 
-nearest own.failover lhr>ams 
+nearest own.failover lhr>ams lhr>nrt 
 apart lhr>ams 
 below.failover lhr>lhr (failing open) 
 checked lhr>ams 
-pinned lhr>ams 
+pinned lhr>ams lhr>nrt 
 two lhr+nrt>ams+nrt 
 hangs on eastlink: failover
 `},
@@ -66,21 +66,21 @@ all ams+nrt>ams
 apart nrt>lhr 
 failover nrt>lhr 
 pinned nrt>ams nrt>lhr 
-two ams+nrt>ams+lhr lhr+nrt>ams+lhr 
+two lhr+nrt>ams+lhr ams+nrt>ams+lhr 
 weighted nrt>ams 
 hangs on northway: *.wild apart failover home origin own.failover pinned two
 `},
 		{"colo:ams colo:nrt", "", `brief closed single.closed ams>nothing 
 home origin ams>fallback nrt>fallback 
 inner silent ams>fallback 
-nearest own.failover ams>lhr nrt>lhr 
+nearest own.failover nrt>lhr ams>lhr 
 *.wild nrt>nrt (failing open) 
 all ams+nrt>ams+nrt (failing open) 
 apart nrt>lhr 
 checked ams>lhr 
 failover nrt>lhr 
-pinned ams>lhr nrt>lhr 
-two ams+nrt>lhr lhr+nrt>lhr 
+pinned nrt>lhr ams>lhr 
+two lhr+nrt>lhr ams+nrt>lhr 
 weighted ams>ams (failing open) nrt>nrt (failing open) 
 hangs on northway: apart failover nearest own.failover pinned two
 `},

@@ -157,7 +157,7 @@ func (t *answerTable) respondFromTable(a *responder, epoch uint64) (rcode int) {
 	key, depth := t.keyOf(&a.query), 0
 	slot, tag, state := t.find(key)
 	if state == perRegion && a.view.Map != nil {
-		region, depth = a.view.Map.Lookup(a.clientAddr())
+		region, depth = a.clientRegion()
 		key[len(key)-1] |= keyHasRegion
 		key = binary.BigEndian.AppendUint64(key, maphash.Comparable(t.seed, region))
 		slot, tag, state = t.find(key)
@@ -347,7 +347,7 @@ func (a *responder) countCopy(cells []answerCells, region *steering.Region) {
 	}
 
 	if view.Asked != nil && region == nil {
-		region, _ = view.Map.Lookup(a.clientAddr())
+		region, _ = a.clientRegion()
 	}
 	view.Asked.add(region, 1)
 }

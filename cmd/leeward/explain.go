@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -16,14 +17,15 @@ import (
 )
 
 func explainCommand() *cobra.Command {
-	var qtype, client string
+	var qtype, client, resolver string
 	cmd := &cobra.Command{
 		Use:        "explain NAME",
 		Short:      "Show why a client gets its answer",
 		SuggestFor: []string{"why"},
 		Long: `Show how the running node chooses the answer for a client, step by step.
 
-The client is a resolver if given as an address, and an EDNS client subnet if given as a prefix.`,
+The client is a resolver if given as an address, and an EDNS client subnet if given as a prefix.
+If the client map does not know the subnet, the location of --resolver counts.`,
 		Example: `  leeward explain www.example.com --client 81.2.69.0/24
   leeward explain www.example.com --type AAAA --client 2001:db8::/32
   leeward explain example.com --type HTTPS --client 81.2.69.0/24
@@ -32,9 +34,15 @@ The client is a resolver if given as an address, and an EDNS client subnet if gi
 	}
 	cmd.Flags().StringVar(&qtype, "type", "A", "record `TYPE`")
 	cmd.Flags().StringVar(&client, "client", "", "`ADDR` of a resolver, or ADDR/LEN of a client subnet (default 127.0.0.1)")
+	cmd.Flags().StringVar(&resolver, "resolver", "",
+		"`ADDR` of the resolver that sends the client subnet (default 127.0.0.1)")
 
 	send := func(c *admin.Client, args []string) (*dnsserver.Explanation, error) {
-		return c.Explain(args[0], qtype, client)
+		query := url.Values{"name": {args[0]}, "type": {qtype}, "client": {client}}
+		if resolver != "" {
+			query.Set("resolver", resolver)
+		}
+		return c.ExplainQuery(query)
 	}
 	return asking(cmd, send, printExplanation)
 }

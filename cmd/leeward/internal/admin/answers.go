@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -31,7 +32,12 @@ func answerRoutes(node *control.Control) []Route {
 				return who.reporter(node).Status(), nil
 			})},
 		{Method: "GET", Pattern: "/v1/explain", Role: RoleRead, Scoped: true, Summary: "Why a client gets its answer, step by step",
-			Query:  []Param{{Name: "name", Words: "domain name", Required: true}, {Name: "type", Words: "record type; default A"}, client},
+			Query: []Param{
+				{Name: "name", Words: "domain name", Required: true},
+				{Name: "type", Words: "record type; default A"},
+				client,
+				{Name: "resolver", Words: "address of the resolver that sends a client subnet; default 127.0.0.1"},
+			},
 			Reply:  dnsserver.Explanation{},
 			Handle: replyWith(func(r *http.Request, who Caller) (any, error) { return explain(r, who.reporter(node)) })},
 		{Method: "GET", Pattern: "/v1/whatif", Role: RoleRead, Summary: "How answers would change if colos, uplinks or upstreams were down or drained",
@@ -62,7 +68,28 @@ func explain(r *http.Request, node Reporter) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if asker, err = withResolver(asker, query.Get("resolver")); err != nil {
+		return nil, err
+	}
 	return node.Explain(name, qtype, asker)
+}
+
+// withResolver adds the resolver that sends a client subnet, unless text is empty.
+func withResolver(asker dnsserver.Asker, text string) (dnsserver.Asker, error) {
+	if text == "" {
+		return asker, nil
+	}
+
+	addr, err := netip.ParseAddr(text)
+	if err != nil {
+		return asker, fmt.Errorf("invalid resolver %q (example: 81.2.69.142)", text)
+	}
+	if !asker.Subnet.IsValid() {
+		return asker, errors.New("a resolver needs a subnet as the client; without one, give the resolver as the client")
+	}
+
+	asker.Resolver = addr.Unmap().WithZone("")
+	return asker, nil
 }
 
 func whatIf(r *http.Request, node *control.Control) (any, error) {

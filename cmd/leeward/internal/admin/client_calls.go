@@ -46,7 +46,11 @@ func (c *Client) BriefStatus() (s api.Status, err error) {
 
 // Explain returns why a client gets its answer.
 func (c *Client) Explain(name, qtype, client string) (*dnsserver.Explanation, error) {
-	query := url.Values{"name": {name}, "type": {qtype}, "client": {client}}
+	return c.ExplainQuery(url.Values{"name": {name}, "type": {qtype}, "client": {client}})
+}
+
+// ExplainQuery is like Explain. The query has the parameters of the request.
+func (c *Client) ExplainQuery(query url.Values) (*dnsserver.Explanation, error) {
 	var e dnsserver.Explanation
 	return &e, c.Do("GET", "/v1/explain?"+query.Encode(), nil, &e)
 }

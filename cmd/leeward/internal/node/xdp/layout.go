@@ -99,7 +99,7 @@ type lease struct {
 	Secret                          [16]byte
 	Tries                           [4]uint32
 	Bands                           [steering.Slices]uint8
-	Unused                          uint32
+	Unknown                         uint32
 }
 
 // query returns a query that asks the question. It allows the largest responses, because all that fit into an answer fit into every

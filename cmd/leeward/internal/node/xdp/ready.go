@@ -248,6 +248,7 @@ type clientMap struct {
 	since   time.Time // when the program stopped using another map; zero: it has used none
 	ready   bool      // the program may use the map
 	tries   [4]uint32 // see lease.tries in program/answer.c
+	unknown uint32    // see lease.unknown
 	refused bool      // the map is too large
 	view    uint64    // questions that the program reported for earlier views have regions of another map
 }
@@ -291,18 +292,23 @@ func (r *Responder) writeClients(now time.Time) error {
 	if c.wanted == nil || c.ready || c.refused || now.Sub(c.since) < keepTime {
 		return nil
 	}
-	flat := c.wanted.Flat()
+	flat, unknown := c.wanted.Flat(), c.wanted.FlatUnknown()
 	memory, err := r.Nodes.Memory()
 	if err != nil {
 		return fmt.Errorf("writing the client map: %w", err)
 	}
-	if len(flat) > int(memory.Size()) {
+	if len(flat)+len(unknown) > int(memory.Size()) {
 		c.refused = true
 		r.options.Logger.Warn("dns.xdp: the client map is too large for the kernel, so only the sockets give steered answers")
 		return nil
 	}
 
-	origins, at := c.wanted.FlatOrigins(), 0
+	if _, err := memory.WriteAt(unknown, 0); err != nil {
+		return fmt.Errorf("writing the client map: %w", err)
+	}
+	c.unknown = 1
+
+	origins, at := c.wanted.FlatOrigins(), len(unknown)
 	for i, trie := range slices.Backward(append(origins[:], flat)) { // the regions come first, so they always fit
 		if at+len(trie) > int(memory.Size()) {
 			r.options.Logger.Warn("dns.xdp: the client map is large, so only the sockets apply some pins")

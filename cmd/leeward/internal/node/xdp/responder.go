@@ -140,7 +140,7 @@ func (r *Responder) Publish(v *dnsserver.View) error {
 		r.leaseView(time.Now())
 	}
 	r.terms = newTerms(v)
-	r.terms.Tries, r.terms.Bands = r.clients.tries, r.bands
+	r.terms.Tries, r.terms.Unknown, r.terms.Bands = r.clients.tries, r.clients.unknown, r.bands
 	return r.extendLease(leaseTime)
 }
 

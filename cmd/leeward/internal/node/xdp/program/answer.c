@@ -64,7 +64,7 @@ struct lease {
 	__u64 secret[2]; // for cookies
 	__u32 tries[TRIES]; // position of each trie in nodes, plus 1; 0: it is not ready
 	__u8 bands[SLICES]; // by slice
-	__u32 unused;
+	__u32 unknown;      // as in tries, for the trie of addresses that the client map does not know
 };
 
 struct {
@@ -176,14 +176,15 @@ static __always_inline int add_facets(struct question *q, __u8 facets, struct ad
 	return 1;
 }
 
-// scope_of returns the length of the prefix around the client in which some facets are the same.
-__noinline __u32 scope_of(__u32 facets, __u32 depths, __u32 ipv6)
+// scope_of returns the length of the prefix around the client in which some facets are the same. It is no shorter
+// than known, the prefix in which the client map knows all addresses.
+__noinline __u32 scope_of(__u32 facets, __u32 depths, __u32 ipv6, __u32 known)
 {
 	__u32 scope = facets & (BY_SLICE | BY_KEY) ? key_bits(ipv6, depths >> 8 * REGION) : 0;
 	for (int i = 0; i < TRIES; i++, depths >>= 8)
 		if (facets & 1 << i && (depths & 0xff) > scope)
 			scope = depths & 0xff;
-	return scope;
+	return scope > known ? scope : known;
 }
 
 // find returns the ready answer, or reports the question if there is none.
@@ -297,11 +298,16 @@ int answer(struct xdp_md *ctx)
 	__u32 tail = a->size;
 	if (tail == 0 || tail > LONGEST_TAIL)
 		return XDP_PASS;
+	if (options.source && q.facets) {
+		__u32 leaf = find_leaf(client.high, client.low, client.ipv6, lease->unknown);
+		if (!leaf || number_of(leaf)) // the sockets locate such a client by its resolver
+			return XDP_PASS;
+		if (a->facets)
+			options.scope = scope_of(a->facets, depths, client.ipv6, depth_of(leaf));
+	}
 	int cookie = a->cookie ? answer_cookie(&options, &d.from, lease, now) : COOKIE_FIRST;
 	if (!cookie || (cookie != COOKIE_GOOD && limited(&d.from, lease, now)))
 		return XDP_PASS;
-	if (options.source)
-		options.scope = scope_of(a->facets, depths, client.ipv6);
 
 	// From here on, msg is the beginning of the response, up to the end of the question.
 	__u8 rd = msg->flags[0] & 1;

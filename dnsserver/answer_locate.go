@@ -1,0 +1,67 @@
+package dnsserver
+
+import (
+	"net/netip"
+
+	"leeward/steering"
+)
+
+// whereabouts says by which address a client is located.
+type whereabouts struct {
+	client netip.Addr // the client subnet, or the address that sent the query
+	addr   netip.Addr // the same, unless the resolver stands in for the client
+	depth  int        // length of the prefix around the client subnet in which that is the same
+}
+
+// whereabouts locates a client by its subnet, and by its resolver if the client map does not know the subnet (RFC 7871
+// 11.3). Such an answer is valid for all unknown addresses around the subnet, but not for known ones.
+func (a *responder) whereabouts() whereabouts {
+	subnet, ok := a.query.edns.subnet.addr()
+	switch {
+	case !ok:
+		return whereabouts{client: a.client, addr: a.client}
+	case a.view.Map == nil, a.ahead.hasGroup():
+		return whereabouts{client: subnet, addr: subnet}
+	}
+
+	known, depth := a.view.Map.Knows(subnet)
+	if known {
+		return whereabouts{client: subnet, addr: subnet, depth: depth}
+	}
+	return whereabouts{client: subnet, addr: a.client, depth: depth}
+}
+
+func (w *whereabouts) usesResolver() bool { return w.addr != w.client }
+
+// region returns the region of the client, and the length of the client's own prefix in the client map.
+func (w *whereabouts) region(v *View) (region *steering.Region, depth int) {
+	region, depth = v.Map.Lookup(w.client)
+	if w.usesResolver() {
+		region, _ = v.Map.Lookup(w.addr)
+	}
+	return region, depth
+}
+
+// traits is like View.lookUp. The prefix of a resolver says nothing about the scope around its client.
+func (w *whereabouts) traits(v *View, traits steering.Traits, p *steering.Policy, c *steering.Client) (depth int) {
+	depth = v.lookUp(w.addr, traits, p, c)
+	if w.usesResolver() {
+		return 0
+	}
+	return depth
+}
+
+// clientRegion returns the region of the client, and the scope in which it applies.
+func (a *responder) clientRegion() (region *steering.Region, depth int) {
+	where := a.whereabouts()
+	region, depth = where.region(a.view)
+	return region, max(depth, where.depth)
+}
+
+// clientAddr returns the client subnet, or else the address that sent the query.
+func (a *responder) clientAddr() netip.Addr {
+	if addr, ok := a.query.edns.subnet.addr(); ok {
+		return addr
+	}
+	return a.client
+}
