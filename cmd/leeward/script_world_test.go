@@ -27,6 +27,7 @@ func smallMap(t testing.TB) string {
 	records := map[netip.Prefix]mmdbtype.Map{}
 	for network, country := range map[string]string{
 		"8.8.8.0/24": "US", "81.2.64.0/18": "GB", "133.0.0.0/8": "JP", "145.96.0.0/13": "NL",
+		"2a10::/32": "NL",
 	} {
 		records[netip.MustParsePrefix(network)] = mmdbtype.Map{"country": mmdbtype.Map{"iso_code": mmdbtype.String(country)}}
 	}

@@ -45,6 +45,7 @@ func newChoiceNode(t *testing.T, situation string) *choiceNode {
 	}
 	n.database = testenv.Database(t, mmdbwriter.Options{DatabaseType: "Test-Country"}, map[netip.Prefix]mmdbtype.Map{
 		netip.MustParsePrefix("198.51.100.0/24"): {"country": mmdbtype.Map{"iso_code": mmdbtype.String("NL")}},
+		netip.MustParsePrefix("2a10::/32"):       {"country": mmdbtype.Map{"iso_code": mmdbtype.String("NL")}},
 	})
 	n.write("geo.mmdb", string(n.database))
 

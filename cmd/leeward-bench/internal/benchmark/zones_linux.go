@@ -102,7 +102,7 @@ func (b *Bench) startAll(ctx context.Context, w workload.Workload, repeated ...s
 	return r, nil
 }
 
-// database measures how much time and memory a city database adds to the start, compared with the built-in country map.
+// database measures how much time and memory a city database adds to the start, compared with the built-in map.
 func database(ctx context.Context, b *Bench) (Result, error) {
 	steer, probed, err := b.steering(3_700_000)
 	if err != nil {

@@ -273,7 +273,7 @@ type Witness struct {
 
 // Geo names the files that locate clients.
 type Geo struct {
-	Database string            // "": the embedded country map
+	Database string            // "": the built-in map
 	ASN      string            // "": none
 	Nets     string            // "": none
 	Latency  string            // "": none

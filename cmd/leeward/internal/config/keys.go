@@ -431,7 +431,7 @@ func steeringKeys() []key {
 		{name: "allow_targets", kind: prefix(), list: true, acceptsSingle: true, defaultWords: "[]",
 			description: "networks that every zone may have [probed](../running/security.md#probes), and in which outside names may have addresses, although they are private or link-local. The same on all nodes"},
 		{name: "geo", keys: []key{
-			{name: "database", kind: path(), fallback: "", defaultWords: `"" (embedded country map)`,
+			{name: "database", kind: path(), fallback: "", defaultWords: `"" (the built-in map)`,
 				description: "city or country database, MaxMind DB format"},
 			{name: "asn", kind: path(), fallback: "",
 				description: "AS database, MaxMind DB format, for the nets file and `asn=` policies"},
@@ -440,7 +440,7 @@ func steeringKeys() []key {
 			{name: "latency", kind: path(), fallback: "",
 				description: "[latency table](client-map.md#latency-table): measured milliseconds from networks to colos"},
 			{name: "default", keys: sameAs("colos[].location", locationKeys()), defaultWords: "first colo",
-				description: "`lat` and `lon` of clients that no file locates"},
+				description: "`lat` and `lon` of clients that no source locates, by their subnet or their resolver"},
 		}},
 	}
 }

@@ -48,6 +48,7 @@ func (c *Control) findings(st api.Status, effects *effect.Report) []api.Finding 
 	}
 	c.Zones.shadowedProblems(f)
 	MapProblems(f, st.Geo)
+	c.noteClientMap(f)
 	c.Zones.warnings(f)
 	challengeProblems(f, st.Challenges)
 	c.setupProblems(f, st.Effect.Level)
@@ -312,6 +313,17 @@ func MapProblems(f *api.Findings, files []api.GeoFile) {
 			f.Warn("edit not loaded, steering.geo.%s of %s is still in use: %s", g.Key, util.Clock(g.Loaded, time.Now()), g.Error).
 				Do("correct %s; no reload is needed", g.File)
 		}
+	}
+}
+
+// noteClientMap lists colos that get almost no clients, and families that the geo database lacks.
+func (c *Control) noteClientMap(f *api.Findings) {
+	view, clients := c.Server.View(), c.Settings.InForce().Clients
+	if view == nil || view.Zones == nil || clients == nil {
+		return
+	}
+	for _, note := range clients.Notes(view.Zones) {
+		f.Note("%s", note)
 	}
 }
 

@@ -98,7 +98,11 @@ func reopen(file string, sum checksum) (*geo.Database, error) {
 	if err != nil {
 		return nil, err
 	}
-	return geo.Open(data)
+	database, err := geo.Open(data)
+	if err != nil {
+		return nil, err
+	}
+	return database.Completed()
 }
 
 // sumOf returns the checksum of a file without keeping it in memory.
@@ -139,7 +143,7 @@ func openRegular(file string) (*os.File, error) {
 	return os.Open(file)
 }
 
-func databaseName(file string) string { return cmp.Or(file, "the embedded country map") }
+func databaseName(file string) string { return cmp.Or(file, "the built-in map") }
 
 // Watch decides when the files of a map must be read again. It polls their stamps, because events do not report changes that other
 // hosts make on a shared file system.

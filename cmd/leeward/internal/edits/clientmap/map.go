@@ -5,6 +5,7 @@ package clientmap
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -73,6 +74,19 @@ func (m *Map) WriteSums(h io.Writer) {
 	for _, sum := range m.source.sums {
 		_, _ = h.Write(sum[:]) // a hash has no errors
 	}
+}
+
+// RegionsDigest returns a digest under which nodes may exchange the numbers of regions. settings is the digest of all
+// that the operator has written. The built-in map can differ between releases, and then so do the numbers.
+func (m *Map) RegionsDigest(settings steering.Digest) steering.Digest {
+	regions, _ := m.Regions()
+	if len(regions.BuiltIn()) == 0 {
+		return settings
+	}
+
+	h := sha256.New()
+	fmt.Fprintln(h, settings, util.Map(regions.Regions(), (*steering.Region).Order))
+	return steering.Digest(h.Sum(nil)[:len(settings)])
 }
 
 // HasDatabase reports whether a geo database is configured. Without one, the map uses the embedded database.
@@ -364,6 +378,7 @@ func (t *tries) compile(traits steering.Traits, progress func(string) func(done,
 		if o.Database, err = openVersion(t, geo.FromDatabase, geo.Open); o.Database != nil {
 			file, sum := files[geo.FromDatabase], sums[geo.FromDatabase]
 			o.Reopen = func() (*geo.Database, error) { return reopen(file, sum) }
+			o.Database, err = o.Database.Completed()
 		} else if err == nil {
 			o.Database, err = geo.Embedded()
 		}

@@ -30,6 +30,7 @@ func city(t testing.TB, lon float64) string {
 		netip.MustParsePrefix("10.0.0.0/8"):  at(51.5, lon),
 		netip.MustParsePrefix("144.0.0.0/8"): at(51.5, -0.1),
 		netip.MustParsePrefix("145.0.0.0/8"): at(52.4, 4.9),
+		netip.MustParsePrefix("2a10::/32"):   at(52.4, 4.9), // otherwise each node would load the built-in map for IPv6
 	}))
 }
 
@@ -121,7 +122,7 @@ func TestMapTracksItsFiles(t *testing.T) {
 		{"none, though the nets file has a line for it", func() { p.write(t, "asn.mmdb", "x") },
 			"steering.geo.asn: " + p.dir + "/asn.mmdb: not a MaxMind DB", false, east},
 		{"none", func() { p.edit(t, "database: city.mmdb, asn: asn.mmdb, nets: nets.txt, ", "") }, "", true,
-			"default: no location in the embedded country map: lhr ams"},
+			"default: no location in the built-in map: lhr ams"},
 	} {
 		before := s.View().Map
 		step.do()

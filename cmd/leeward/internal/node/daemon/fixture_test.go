@@ -43,7 +43,7 @@ func newFixture(t testing.TB) *fixture {
 		p.webs[at.colo] = l
 	}
 	p.write(t, "zones/example.org.zone", zoneText)
-	p.write(t, "city.mmdb", city(t, 6)) // loads faster than the embedded country map
+	p.write(t, "city.mmdb", city(t, 6)) // loads faster than the built-in map
 	p.configure(t, port, "30s")
 	return p
 }

@@ -121,7 +121,7 @@ func countersOf(in *settings.Settings) coloload.Counters {
 	c := coloload.Counters{Network: in.Network}
 	if in.Network.Pours() {
 		clients, _ := in.Clients.Regions()
-		c.Regions = &steering.Regions{Map: in.Digest, List: clients.Regions()}
+		c.Regions = &steering.Regions{Map: in.Clients.RegionsDigest(in.Digest), List: clients.Regions()}
 		c.Asked = dnsserver.NewAsked(len(c.Regions.List))
 	}
 	return c

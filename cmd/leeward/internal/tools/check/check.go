@@ -88,7 +88,10 @@ func All(cfg *config.Config) (api.CheckResult, error) {
 	checkSigning(cfg, store.Set(), result.Zones)
 	markFlattened(cfg, store.Set(), result.Zones)
 	result.Warnings = append(result.Warnings, unusedHosts(cfg, store.Set())...)
-	result.Notes = twoNodes(cfg, store.Set())
+	result.Notes = append(twoNodes(cfg, store.Set()), loaded.Clients.Notes(store.Set())...)
+	if shares := loaded.Clients.Shares(store.Set()); shares != "" {
+		result.Notes = append(result.Notes, shares)
+	}
 	checkServices(cfg, store.Set(), &result)
 	if _, over := steering.Services(store.Set().Services()); over > 0 {
 		return result, fmt.Errorf("the zones have %d addresses to check, and those beyond %d would count as up: "+

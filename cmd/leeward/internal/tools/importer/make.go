@@ -122,8 +122,8 @@ func (s *Site) leftToDo(n *network) (to []Note) {
 	add(byASN, "autonomous systems", "set steering.geo.asn to a database of them: until then, asn= has no effect")
 	add(byState && s.Database == "", "states", "set steering.geo.database to a city database: until then, clients "+
 		"in a state get the same as the rest of their country")
-	add(nearest && s.Database == "", "locations of addresses", "the built-in map has one location for each country: "+
-		"set steering.geo.database to a city database, or locate the addresses in a nets file")
+	add(nearest && s.Database == "", "locations of addresses", "the built-in map guesses where your servers are: "+
+		"check that with leeward explain, and correct it in a nets file")
 	add(s.resolves(), "outside names", "each node resolves the targets of ALIAS and hosts=: set steering.resolvers "+
 		"unless those in /etc/resolv.conf will do. Private addresses, as of internal load balancers, need steering.allow_targets")
 	add(checked, "checks", "let the probes of all nodes through your firewalls. Where a check has no interval, fall "+

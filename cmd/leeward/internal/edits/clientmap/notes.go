@@ -1,0 +1,81 @@
+package clientmap
+
+import (
+	"fmt"
+	"strings"
+
+	"leeward/internal/util"
+	"leeward/zones"
+)
+
+// A colo is idle if it gets less than one part in idleBelow of an even share. So the limit falls with each further colo.
+const idleBelow = 20
+
+// Notes returns what an operator should know about the map, although it is no fault.
+func (m *Map) Notes(set *zones.Set) (notes []string) {
+	regions, _ := m.Regions()
+	if m.HasDatabase() {
+		for _, family := range regions.BuiltIn() {
+			notes = append(notes, fmt.Sprintf("steering.geo.database has no %s address, so the built-in map locates "+
+				"these clients", family))
+		}
+	}
+
+	if idle := m.idleColos(); len(idle) > 0 && steersByRegion(set) {
+		notes = append(notes, fmt.Sprintf("almost no address is nearest to %s. If that is a surprise, "+
+			"compare colos[].location with the other colos, or correct the client map", strings.Join(idle, ", ")))
+	}
+	return notes
+}
+
+// Shares says which share of the addresses is nearest to each colo. It returns "" if no name is steered by that.
+func (m *Map) Shares(set *zones.Set) string {
+	all := m.coloShares()
+	if len(all) < 2 || !steersByRegion(set) {
+		return ""
+	}
+	return "share of IPv4 addresses that is nearest to each colo: " + strings.Join(util.Map(all, coloShare.String), ", ")
+}
+
+// coloShare is the share of IPv4 addresses that get a colo first.
+type coloShare struct {
+	name  string
+	share float64
+}
+
+func (c coloShare) String() string { return fmt.Sprintf("%s %.1f %%", c.name, 100*c.share) }
+
+func (m *Map) coloShares() (all []coloShare) {
+	regions, _ := m.Regions()
+	for i, share := range regions.NearestShares() {
+		all = append(all, coloShare{m.tries.network.Colos()[i].Name, share})
+	}
+	return all
+}
+
+// idleColos names the colos that are nearest to almost nobody. A map that covers only some networks cannot tell.
+func (m *Map) idleColos() (idle []string) {
+	if regions, _ := m.Regions(); !regions.CoversInternet() {
+		return nil
+	}
+
+	all := m.coloShares()
+	for _, c := range all {
+		if c.share*float64(len(all)) < 1.0/idleBelow {
+			idle = append(idle, fmt.Sprintf("colo %s (%.1f %%)", c.name, 100*c.share))
+		}
+	}
+	return idle
+}
+
+// steersByRegion reports whether any name gives each client its nearest colo.
+func steersByRegion(set *zones.Set) bool {
+	for zone := range set.Each() {
+		for s := range zone.SteeredSets() {
+			if s.Reach().InColos() && s.Reach().Spans() {
+				return true
+			}
+		}
+	}
+	return false
+}
