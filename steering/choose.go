@@ -476,6 +476,24 @@ func (r *Reach) takeDetour(client *Client, v *Verdicts) {
 	}
 }
 
+// overtakenPosition returns the position of the colo that the client's network has left because the chosen one is
+// faster, or excludedPosition if there is none. Resolvers reorder addresses, so count= and spare= must stop before this
+// position. Otherwise half of the connections would stay in the slow colo, or go to a slower one.
+func (r *Reach) overtakenPosition(client *Client, chosen ColoIndex) uint64 {
+	region := client.Region
+	if region == nil || region.plain == nil || client.pin != nil || !r.policy.dependsOnRegion() {
+		return excludedPosition
+	}
+
+	nearest := region.plain.order[0]
+	movedUp := int(chosen) < len(region.rank) && region.rank[chosen] < region.plain.rank[chosen]
+	overtakes := movedUp && region.rank[chosen] < region.rank[nearest]
+	if !overtakes || !slices.ContainsFunc(r.runs, func(run Run) bool { return run.Colo == nearest }) {
+		return excludedPosition
+	}
+	return r.policy.position(client, nearest)
+}
+
 // isHealthy reports whether a run is up or at risk, and not reserved for other clients by a pin.
 func (r *Reach) isHealthy(run *Run, client *Client, v *Verdicts) bool {
 	return v.gradeTables[r.family].gradeOf(run, client)&(gradeUp|gradeAtRisk) != 0 &&

@@ -212,6 +212,7 @@ func (s *spareSearch) gives(i int) bool { return s.choice.Gives(&s.side.runs[i],
 //	is in the choice of the chart                                 0
 //	is not up, or its colo is full                                excluded
 //	is a standby: by a weight of 0, or with return=manual         excluded
+//	is in a colo that the chosen one has overtaken, or behind it  excluded
 //	is outside the pin that has chosen the colo                   excluded
 //	is on an uplink that the client has left, or not returned to  excluded
 //	any other                                                     that of its colo in the client's order, plus 1
@@ -226,7 +227,8 @@ func (s *spareSearch) position(i int) uint64 {
 	minPosition, _ := s.side.overflow(client, s.v, RowHealthy)
 
 	switch {
-	case at == excludedPosition, at < minPosition, s.v.allocation.isFull(s.data.network.coloOf[run.Uplink]),
+	case at >= s.side.overtakenPosition(client, s.choice.Colo), at < minPosition,
+		s.v.allocation.isFull(s.data.network.coloOf[run.Uplink]),
 		p.Manual, p.weight != nil && p.weight[run.Colo] == standbyWeight,
 		client.pin.has(s.choice.Colo) && !client.pin.has(run.Colo):
 		return excludedPosition

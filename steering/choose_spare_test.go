@@ -217,3 +217,41 @@ func TestSpareRefusals(t *testing.T) {
 		}
 	}
 }
+
+// A network that was moved to a faster colo gets no second address in the colo that it has left, or in a slower one.
+func TestSecondAddressAfterOvertake(t *testing.T) {
+	const a, b, c = 0, 1, 2
+	n := spareNetwork(t, "a@0: x", "b@3: y", "c@6: z")
+	for _, row := range []struct {
+		policy, state string
+		order         []ColoIndex
+		want          string
+	}{
+		{"count=2", "", []ColoIndex{b, a, c}, "b/y"},
+		{"count=2", "", []ColoIndex{b, c, a}, "b/y c/z"},
+		{"count=3", "", []ColoIndex{c, b, a}, "b/y c/z"},
+		{"count=2", "b/y=down", []ColoIndex{b, a, c}, "a/x c/z"},
+		{"count=2", "c/z=down", []ColoIndex{c, b, a}, "a/x b/y"},
+		{"count=2", "", []ColoIndex{a, c, b}, "a/x c/z"},
+		{"count=2; policy=failover; order=b,a,c", "", []ColoIndex{b, a, c}, "a/x b/y"},
+		{"spare=near", "", []ColoIndex{b, a, c}, "b/y"},
+		{"spare=near", "", []ColoIndex{b, c, a}, "b/y c/z"},
+		{"spare=near", "b/y=down", []ColoIndex{b, a, c}, "a/x c/z"},
+		{"spare=family", "", []ColoIndex{b, a, c}, "b/y"},
+		{"spare=family", "", []ColoIndex{b, c, a}, "c/z"},
+	} {
+		four, _ := spareReaches(t, n, row.policy, 1)
+		region := NewRegion([]ColoIndex{a, b, c}).Detoured(row.order, nil)
+		v := verdicts(t, n, row.state)
+		choice := four.Choose(Client{Region: region, At: Location{}.Point()}, v, false)
+
+		var names []string
+		for _, u := range givenUplinks(four, &choice, v) {
+			names = append(names, n.UplinkName(u))
+		}
+		slices.Sort(names)
+		if got := strings.Join(names, " "); got != row.want {
+			t.Errorf("%s, order %v, %s: got %q, want %q", row.policy, row.order, row.state, got, row.want)
+		}
+	}
+}
