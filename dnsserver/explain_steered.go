@@ -585,6 +585,8 @@ func cutEffect(view *View, tr *trace, c *evidence.Cut, run steering.Run) string 
 		return fmt.Sprintf("they return until %s, and this client is back", util.Clock(c.Ramp.End, time.Now()))
 	case tr.hasLeft(view)(run):
 		return "they are moved"
+	case c.OnTrial && tr.client.Region.Sliced() && tr.choice.Gives(&run, view.Verdicts):
+		return "they are moved, but this client takes part in the trial"
 	}
 	return "this answer ignores that: it has no other address in service, a pin or return=manual, or the node is alone"
 }

@@ -28,6 +28,8 @@ func TestExplainDetour(t *testing.T) {
 		return steering.Detour{Avoided: []steering.Avoided{{Uplink: amsNorthway, Back: n}, {Uplink: amsEastlink, Back: n}}}
 	}
 	returning := cuts(false, steering.Ramp{End: time.Now()})
+	trial := cuts(false, steering.Ramp{})
+	trial.Cuts[0].OnTrial, trial.Cuts[1].OnTrial = true, true
 	overtake := evidence.Verdicts{Overtakes: []evidence.Overtake{{Network: network, Nearest: coloAms,
 		Order: []evidence.Latency{{Colo: coloNrt, RTT: 20 * time.Millisecond}, {Colo: coloAms, RTT: 90 * time.Millisecond}}}}}
 	tokyo := steering.Detour{Faster: []steering.Faster{{Nearest: coloAms, Order: []steering.ColoIndex{coloNrt, coloAms}}}}
@@ -49,6 +51,7 @@ func TestExplainDetour(t *testing.T) {
 		{"nearest", client, cuts(true, steering.Ramp{}), steering.Detour{}, true, "ams", "because of beacon.max_share"},
 		{"nearest", client, returning, back(1), true, "lhr", "but not yet this client"},
 		{"nearest", client, returning, back(99), true, "ams", "this client is back|has a detour"},
+		{"nearest", client, trial, back(99), true, "ams", "this client takes part in the trial"},
 		{"single.closed", client, cut, ams, true, "ams", "this answer ignores that"},
 		{"nearest", client, overtake, tokyo, true, "nrt", "measure nrt 20 ms, ams 90 ms|replaces that by distance"},
 		{"nearest", client, overtake, steering.Detour{}, false, "ams", "measure nrt 20 ms|beacon.mode is report"},

@@ -61,7 +61,15 @@ func (d *decision) end() instant {
 	case d.kind == kindResolver:
 		return d.confirmed.add(ResolverMemory)
 	}
-	return d.confirmed.add(d.doubled(Lifetime))
+	return d.trialStart().add(longSilence) // only if no node could finish the trial
+}
+
+// memory returns how long nodes remember the decision after its end.
+func (d *decision) memory() time.Duration {
+	if d.reachedTrial(d.end()) {
+		return longSilence
+	}
+	return Memory
 }
 
 // holds reports whether the decision has neither ended nor expired.
@@ -114,9 +122,14 @@ func (v *Verdicts) Memo(n *steering.Network, now time.Time) Memo {
 }
 
 // Recall adds the decisions of a memo as if another node had sent them. It skips decisions on uplinks and colos that
-// are no longer configured.
+// are no longer configured. It ignores a memo that is older than Memory: its cuts may have ended since, and the other
+// nodes would no longer know.
 func (t *Table) Recall(m Memo, now time.Time) {
 	t.sweep(instantOf(now))
+	if now.Sub(m.At) > Memory {
+		return
+	}
+
 	colos, uplinks := namesOf(t.network)
 	r := &reader{rest: m.Decisions, colos: len(m.Colos), uplinks: len(m.Uplinks), sent: instantOf(m.At)}
 

@@ -7,6 +7,7 @@
 //	packets.go     exchanges tallies and decisions with other nodes
 //	decision.go    a cut, overtake or tie with its times, in a form that nodes can merge
 //	judge.go       makes decisions, by the rules for cuts and overtakes
+//	trial.go       decides about cuts for which evidence has become scarce
 //	verdicts.go    the decisions that apply, the limit on moved clients, and the detours that follow
 //
 // # Terms
@@ -16,6 +17,7 @@
 //     that answers these fetches. NEL is Network Error Logging. An outpost is a node outside all colos.
 //   - A stall is a fetch that worked, but took as long as if a packet was lost.
 //   - A cut says that the clients of one network cannot use a healthy uplink.
+//   - A trial sends a few clients back to the uplink of a cut, so that NEL can report whether it still fails.
 //   - An overtake says that the clients of one network reach another colo faster than their nearest colo.
 //   - A tie links a resolver to the network of most of its clients, so that both are moved together.
 //   - A decision is a cut, an overtake or a tie.

@@ -36,7 +36,7 @@ const million = 1_000_000
 // Judge decides which client networks leave an uplink or prefer another colo. It changes none of its input. The first
 // row that fits a network and an uplink applies; limits.go has the numbers.
 //
-//	the uplink is down, drained or lossy                           no cut; failures from this time never count
+//	the uplink is down, drained or lossy                           no new cut; failures from this time never count
 //	its ping URL fails in nearly all networks                      Broken; the script makes no cut
 //	a beacon in its colo is overloaded                             the script's votes from this time never count
 //	the network reaches no other colo                              no cut
@@ -45,7 +45,7 @@ const million = 1_000_000
 //	NEL reports far more failures than usual for the network       cut
 //	all outposts of the network fail                               cut
 //	outposts made the cut, and one succeeds                        after Hold, clients return by the ramp
-//	nothing has confirmed the cut for Lifetime                     clients return by the ramp
+//	nothing has confirmed the cut for Lifetime                     it stays, until reviewCuts finds a reason
 //	otherwise                                                      as before
 //
 // For the clients of a network that have the same nearest colo, and each other colo:
@@ -76,6 +76,7 @@ func Judge(f Facts) *Verdicts {
 		j.judgeCuts(g)
 		j.judgeOvertakes(g)
 	}
+	j.reviewCuts()
 	j.judgeResolvers()
 
 	slices.SortFunc(j.decisions, func(a, b decision) int { return a.compare(b.subject) })
@@ -93,10 +94,10 @@ func (j *judge) recall() {
 	j.decisions = make([]decision, 0, len(j.Before.decisions))
 	j.positions = make(map[subject]int, len(j.Before.decisions))
 	matters := func(d *decision) bool {
-		if d.kind == kindScript && d.confirmed <= j.excusedUntil(d.source, d.index) {
+		if d.kind == kindScript && j.explained(d) {
 			return false
 		}
-		return j.now < d.end().add(max(Memory, j.Ramp)) && max(d.confirmed, d.ended) <= j.now.add(2*MaxSkew)
+		return j.now < d.end().add(max(d.memory(), j.Ramp)) && max(d.confirmed, d.ended) <= j.now.add(2*MaxSkew)
 	}
 
 	for _, d := range j.Before.decisions {
@@ -150,6 +151,9 @@ func (j *judge) confirm(d decision, f finding, at instant) {
 		return
 	default:
 		f.source = d.source
+		if d.reachedTrial(j.now) {
+			d.repeats = min(d.repeats, math.MaxUint8-1) + 1
+		}
 	}
 
 	d.finding, d.confirmed, d.noted = f, at, j.now
@@ -251,7 +255,10 @@ func majority(votes []vote) (network steering.ClientNetwork) {
 
 // excuse records when an uplink was last unhealthy, and when its ping URL was last broken. Failures that clients had up
 // to these times do not count as evidence about their networks.
-type excuse struct{ unhealthy, broken instant }
+type excuse struct {
+	unhealthy, broken instant
+	failed            instant // like unhealthy, but a mere drain does not count
+}
 
 // excuseUplinks notes the uplinks that are not healthy, or whose ping URL is broken.
 func (j *judge) excuseUplinks() {
@@ -260,13 +267,17 @@ func (j *judge) excuseUplinks() {
 	for u := range j.v.excuses {
 		e := &j.v.excuses[u]
 		e.unhealthy, e.broken = min(e.unhealthy, j.now), min(e.broken, j.now) // the clock may have been set back
+		e.failed = min(e.failed, j.now)
 
 		// The report of an overload can arrive after the failures that it has caused.
 		if e.broken <= j.overloaded(uint16(u)) {
 			e.broken = 0
 		}
-		if !j.healthy(u) {
+		if !j.holdsFor(u, (*steering.Verdict).Usable) {
 			e.unhealthy = j.now
+		}
+		if !j.holdsFor(u, passesProbes) {
+			e.failed = j.now
 		}
 	}
 
@@ -282,12 +293,28 @@ func (j *judge) excuseUplinks() {
 	}
 }
 
-func (j *judge) healthy(u int) bool {
+// holdsFor reports whether the verdicts on an uplink, and on each of its families, pass a test.
+func (j *judge) holdsFor(u int, test func(*steering.Verdict) bool) bool {
 	if j.Health == nil || u >= len(j.Health.Uplinks) {
 		return true
 	}
 	v := &j.Health.Uplinks[u]
-	return v.Usable() && (v.Families == nil || v.Families[0].Usable() && v.Families[1].Usable())
+	return test(v) && (v.Families == nil || test(&v.Families[0]) && test(&v.Families[1]))
+}
+
+// passesProbes reports whether an uplink is usable, or would be without a drain.
+func passesProbes(v *steering.Verdict) bool {
+	return v.State != steering.Down && v.Measured != steering.Down && !v.Lossy
+}
+
+// explained reports whether a cut was only the first sign of a failure for all clients.
+func (j *judge) explained(d *decision) bool {
+	e := j.v.excuses[d.index]
+	failure := e.failed
+	if d.source == Script {
+		failure = max(failure, e.broken)
+	}
+	return d.since > failure.add(-probeDelay) && d.confirmed <= failure.add(d.source.grace())
 }
 
 // overloaded returns when a beacon in the colo of an uplink last refused connections.
@@ -327,21 +354,26 @@ func (j *judge) pollNetworks() [][4]poll {
 // excusedUntil returns the end of the uplink's grace period for source. Evidence up to that time does not count against
 // the uplink.
 func (j *judge) excusedUntil(source Source, uplink uint16) instant {
-	switch e := j.v.excuses[uplink]; source {
-	case Script:
+	e := j.v.excuses[uplink]
+	if source == Script {
 		return max(e.unhealthy, e.broken).add(Grace)
-	case NEL:
-		return e.unhealthy.add(NELGrace)
-	default:
-		return e.unhealthy.add(Grace)
 	}
+	return e.unhealthy.add(source.grace())
+}
+
+// grace returns for how long after the end of a failure the source may still report it.
+func (s Source) grace() time.Duration {
+	if s == NEL {
+		return NELGrace
+	}
+	return Grace
 }
 
 // start returns the time after which the votes of a tally count.
 func (j *judge) start(about topic) instant {
-	start := max(j.now.add(-about.kind.horizon()), j.excusedUntil(Source(about.kind), about.index))
+	start := max(j.now.add(-about.kind.horizon()), j.excusedUntil(about.kind.source(), about.index))
 
-	// An overload discards votes here, and not in excusedUntil. Otherwise a flood would end the existing cuts.
+	// An overload discards votes, but explains no cut. Otherwise a flood would end the existing cuts.
 	if about.kind == kindScript {
 		start = max(start, j.overloaded(about.index).add(Grace))
 	}
@@ -374,7 +406,7 @@ func (j *judge) judgeCuts(g *group) {
 		case kindScript:
 			f, works = j.byScript(g, t.index, votes)
 		case kindNEL:
-			f = j.byNEL(g, t, start)
+			f = j.byNEL(g, t, start, standardBar)
 		case kindOutpost:
 			f, works = j.byOutposts(g, t.index, votes)
 			works = works && d.source == Outpost
@@ -490,17 +522,36 @@ func surprise(bad, n int, rate float64) float64 {
 	return sum
 }
 
+// bar is the evidence that byNEL asks for.
+type bar struct {
+	subnets  int
+	surprise float64
+	windows  int // in which the node has learned what is usual
+}
+
+var (
+	standardBar = bar{subnets: MinSubnets, surprise: MinSurprise, windows: 1}
+	trialBar    = bar{subnets: fewSubnets, surprise: trialSurprise}
+)
+
 // byNEL judges an uplink by the failures that NEL has reported after start. It returns a finding if there are too many.
-func (j *judge) byNEL(g *group, t *tally, start instant) finding {
-	windows := min(j.Table.windows-1, nelWindows)
-	if windows < 1 || len(t.after(start)) < MinSubnets || j.scriptWorks(g, t.index, NELWindow) {
+// t may be nil.
+func (j *judge) byNEL(g *group, t *tally, start instant, least bar) finding {
+	windows := min(max(j.Table.windows-1, 0), nelWindows)
+	if windows < least.windows || len(t.after(start)) < least.subnets || j.scriptWorks(g, t.index, NELWindow) {
 		return finding{}
 	}
 
+	// A report with a changed address can be any usual failure, or an aborted request.
+	mean := g.failures.usual
+	if t.kind == kindChanged {
+		mean += g.changes.usual
+	}
+
 	// If the node has seen few windows, the true usual number may be higher than the measured one. So add a margin.
-	n, seen := float64(t.subnets(start)), g.usualNEL*float64(windows)
-	usual := (seen + math.Sqrt(seen) + 1) / float64(windows)
-	if n < NELFactor*usual || n*math.Log(n/usual)-n+usual < MinSurprise {
+	n, seen := float64(t.subnets(start)), mean*float64(windows)
+	usual := (seen + math.Sqrt(seen) + 1) / float64(max(windows, 1))
+	if n < NELFactor*usual || n*math.Log(n/usual)-n+usual < least.surprise {
 		return finding{}
 	}
 	return finding{source: NEL, failed: uint32(n), tried: uint32(n)}

@@ -217,11 +217,13 @@ func TestJudge(t *testing.T) {
 		},
 		"nothing has confirmed the cut": func(w *world) {
 			w.cut()
-			w.clients, w.step = nil, 5*second
-			w.keeps(Lifetime-20*second, "AS1 ams script")
-			w.await(30*second, "AS1 ams script ramp")
-			w.await(25*second, "")
-			w.keeps(Memory, "")
+			w.clients, w.step = nil, 15*second
+			w.keeps(longSilence-30*second, "AS1 ams script")
+			w.await(minute, "AS1 ams script trial")
+			w.keeps(trialTime-30*second, "AS1 ams script trial")
+			w.await(minute, "AS1 ams script ramp")
+			w.await(30*second, "")
+			w.keeps(longSilence+minute, "")
 			n := w.nodes[0]
 			if len(n.verdicts.decisions)+len(n.table.networks)+len(n.table.heard)+len(n.table.unsent) > 0 {
 				w.Error("the node has not forgotten everything")

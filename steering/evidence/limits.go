@@ -58,9 +58,24 @@ const (
 	MaxGoodShare = 0.1
 
 	Hold         = 30 * time.Second // shortest duration of a cut
-	Lifetime     = 10 * time.Minute // of a cut that no new evidence confirms
+	Lifetime     = 10 * time.Minute // of the evidence for a cut; then a few subnets or a trial can decide
 	Memory       = 30 * time.Minute // how long nodes remember a decision after its end
 	MaxDoublings = 3
+
+	// A trial sends trialSlices of the clients back for trialTime. It begins when a cut by NEL has not been confirmed
+	// for Lifetime, or another cut for longSilence. Nodes remember a cut for longSilence after its trial, because the
+	// clients may have been asleep, and their browsers keep the NEL headers for a day.
+	trialSlices = 10
+	trialTime   = 10 * time.Minute
+	longSilence = 24 * time.Hour
+
+	// fewSubnets can decide about a path that is cut already. Failures in a trial must also reach trialSurprise.
+	fewSubnets    = 2
+	trialSurprise = 3
+
+	// Clients can notice the failure of an uplink before the probes do. So a failure explains the cuts that began up to
+	// probeDelay earlier, and ends them. Older cuts outlast it.
+	probeDelay = 2 * time.Minute
 )
 
 // Thresholds for the decision that clients reach another colo faster than their nearest (see Overtake).

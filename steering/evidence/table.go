@@ -25,6 +25,10 @@ type Report struct {
 	Age     time.Duration // how long ago the client saw it
 	Results []Result      // at most one for each uplink
 	Lookup  uint64        // identifies the unique name that the client has looked up; 0: none
+
+	// AddressChanged marks a report of NEL that hides the kind of failure, because the browser got the NEL headers from
+	// another address. The visitor may only have aborted the request.
+	AddressChanged bool
 }
 
 // Source is the origin of evidence.
@@ -83,17 +87,31 @@ const (
 	kindLatency  = kind(3) // round trips to the nearest colo and to another
 	kindResolver = kind(4) // the networks of a resolver's clients
 	kindSize     = kind(5) // the subnets that run the script
+
+	// kindChanged counts reports with AddressChanged. These votes are never sent, because older nodes would take the
+	// packet for damaged. Each node judges by its own, and sends its decisions.
+	kindChanged = kind(6)
 )
+
+// source returns where the votes on an uplink come from.
+func (k kind) source() Source {
+	if k == kindChanged {
+		return NEL
+	}
+	return Source(k)
+}
 
 // horizon returns how long a vote is kept.
 func (k kind) horizon() time.Duration {
-	return [...]time.Duration{MaxWindow, NELWindow, OutpostWindow, OvertakeLifetime, ResolverMemory, MaxWindow}[k]
+	return [...]time.Duration{
+		MaxWindow, NELWindow, OutpostWindow, OvertakeLifetime, ResolverMemory, MaxWindow, NELWindow,
+	}[k]
 }
 
 // decay returns a time constant in milliseconds, which makes a full tally prefer new votes. Each time that a vote gets
 // older by this much, its chance to be kept falls by the factor e.
 func (k kind) decay() float64 {
-	return [...]float64{4e3, 60e3, 1e3, 20e3, 3600e3, 150e3}[k]
+	return [...]float64{4e3, 60e3, 1e3, 20e3, 3600e3, 150e3, 60e3}[k]
 }
 
 // owner is a client network, or the subnet of a resolver.
@@ -257,13 +275,19 @@ type Table struct {
 
 // group holds the tallies of one owner.
 type group struct {
-	owner    owner
-	tallies  []tally // sorted by topic
-	queued   bool    // the group is in Table.unsent
-	alarm    instant // when several recent votes were last bad; such groups are sent first
-	sent     instant // when the group was last sent
-	usualNEL float64 // usual number of subnets that report failures in a NELWindow
-	lastNEL  float64 // the same for the last window, which is not part of usualNEL yet
+	owner   owner
+	tallies []tally // sorted by topic
+	queued  bool    // the group is in Table.unsent
+	alarm   instant // when several recent votes were last bad; such groups are sent first
+	sent    instant // when the group was last sent
+
+	failures, changes baseline // of kindNEL and kindChanged
+}
+
+// baseline is the number of subnets in a network that send one kind of NEL report in a NELWindow.
+type baseline struct {
+	usual float64
+	last  float64 // in the last window, which is not part of usual yet
 }
 
 const (
@@ -311,6 +335,9 @@ func (t *Table) Add(r Report, now time.Time) {
 	for _, result := range r.Results {
 		if t.counts(r, result) {
 			about := topic{kind: kind(r.Source), index: uint16(result.Uplink)}
+			if r.AddressChanged {
+				about.kind = kindChanged
+			}
 			t.cast(subject{network, about}, voter, vote{at: at, class: uint8(result.Outcome)})
 		}
 	}
@@ -369,7 +396,10 @@ func (t *Table) cast(s subject, voter uint64, v vote) {
 	binary.BigEndian.PutUint64(t.block[:], voter)
 	binary.BigEndian.PutUint64(t.block[8:], s.number())
 	t.cipher.Encrypt(t.block[:], t.block[:])
-	v.tag, v.unsent = binary.BigEndian.Uint16(t.block[:]), sends
+	v.tag = binary.BigEndian.Uint16(t.block[:])
+	if s.kind != kindChanged {
+		v.unsent = sends
+	}
 
 	if g := t.merge(s, v); g != nil && !g.queued {
 		g.queued = true
@@ -481,7 +511,8 @@ func sweepGroups(groups map[owner]*group, full bool, now instant) (left int) {
 		})
 
 		left += len(g.tallies)
-		if len(g.tallies) == 0 && (g.usualNEL+g.lastNEL < 0.01 || len(groups) > MaxTallies) {
+		learned := g.failures.usual + g.failures.last + g.changes.usual + g.changes.last
+		if len(g.tallies) == 0 && (learned < 0.01 || len(groups) > MaxTallies) {
 			delete(groups, o)
 		}
 	}
@@ -496,19 +527,25 @@ func (t *Table) learnNEL(now instant) {
 	}
 
 	for _, g := range t.networks {
-		if t.windows > 0 {
-			g.usualNEL += (g.lastNEL - g.usualNEL) / float64(min(t.windows, nelWindows))
-		}
-
-		g.lastNEL = 0
-		for _, failures := range g.ofKind(kindNEL) {
-			g.lastNEL += float64(failures.subnets(now.add(-NELWindow)))
-		}
-		if t.windows > 1 { // an outage must not become the usual level
-			g.lastNEL = min(g.lastNEL, NELFactor*g.usualNEL+MinSubnets)
-		}
+		g.failures.learn(g.ofKind(kindNEL), t.windows, now)
+		g.changes.learn(g.ofKind(kindChanged), t.windows, now)
 	}
 
 	t.learned = now
 	t.windows++
+}
+
+// learn adds the window that ends now. windows is the number of earlier ones.
+func (b *baseline) learn(tallies []tally, windows int, now instant) {
+	if windows > 0 {
+		b.usual += (b.last - b.usual) / float64(min(windows, nelWindows))
+	}
+
+	b.last = 0
+	for _, t := range tallies {
+		b.last += float64(t.subnets(now.add(-NELWindow)))
+	}
+	if windows > 1 { // an outage must not become the usual level
+		b.last = min(b.last, NELFactor*b.usual+MinSubnets)
+	}
 }

@@ -30,12 +30,19 @@ func (j *judge) listCuts() {
 			Tried:   int(d.tried),
 			Share:   float64(d.share) / million,
 			Since:   d.since.in(zone),
-			Expires: d.end().in(zone),
+			Expires: d.trialStart().in(zone),
 		}
 
-		if !d.holds(j.now) {
+		switch {
+		case !d.holds(j.now):
 			back := steering.Slices * max(j.now.sub(d.end()), 0) / j.Ramp
+			if d.reachedTrial(j.now) {
+				back = max(back, trialSlices)
+			}
+			cut.Expires = d.end().in(zone)
 			cut.Ramp = steering.Ramp{Start: cut.Expires, End: cut.Expires.Add(j.Ramp), Back: uint8(back)}
+		case d.reachedTrial(j.now):
+			cut.OnTrial, cut.Expires = true, cut.Expires.Add(trialTime)
 		}
 		j.v.Cuts = append(j.v.Cuts, cut)
 	}
@@ -153,6 +160,7 @@ type Cut struct {
 	Since         time.Time
 	Expires       time.Time     // when clients begin to return, unless new evidence confirms the cut
 	Ramp          steering.Ramp // active while clients return
+	OnTrial       bool          // a few clients are sent back, to show whether the uplink still fails
 	OverLimit     bool          // the network is not moved, because too many clients are moved already
 }
 
@@ -184,7 +192,11 @@ func (v *Verdicts) Detours() steering.Detours {
 	networks := make(map[steering.ClientNetwork]steering.Detour, len(v.Cuts))
 	for _, c := range v.Cuts {
 		if d := networks[c.Network]; !c.OverLimit {
-			d.Avoided = append(d.Avoided, steering.Avoided{Uplink: c.Uplink, Back: c.Ramp.Back / rampStep * rampStep})
+			back := c.Ramp.Back / rampStep * rampStep
+			if c.OnTrial {
+				back = trialSlices
+			}
+			d.Avoided = append(d.Avoided, steering.Avoided{Uplink: c.Uplink, Back: back})
 			networks[c.Network] = d
 		}
 	}
@@ -209,7 +221,12 @@ func (c *Cut) Reason() string {
 	if c.Lossy {
 		what = "lose packets"
 	}
-	return fmt.Sprintf("%d of %d %s %s (%s)", c.Failed, c.Tried, who, what, c.Source)
+
+	reason := fmt.Sprintf("%d of %d %s %s (%s)", c.Failed, c.Tried, who, what, c.Source)
+	if c.OnTrial {
+		reason += ", on trial for lack of new reports"
+	}
+	return reason
 }
 
 // CutsOf returns the cuts of one network. The caller must not change them.

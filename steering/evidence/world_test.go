@@ -60,6 +60,8 @@ type clients struct {
 	age                 time.Duration
 	resolver            netip.Prefix
 	everywhere          bool // they post to all nodes
+	changed             bool // NEL says only that the address has changed
+	steered             bool // they use ams only if the answer has it
 }
 
 type node struct {
@@ -114,7 +116,11 @@ func (w *world) outpost(asn, node int) *clients {
 
 func (w *world) post(c *clients) {
 	from := subnet(c.asn, c.first+w.random.IntN(c.subnets))
-	r := Report{Network: as(c.asn), Subnet: from, Source: c.source, Age: c.age}
+	r := Report{Network: as(c.asn), Subnet: from, Source: c.source, Age: c.age, AddressChanged: c.changed}
+	if c.steered && !w.getsAms(r) {
+		return
+	}
+
 	dead := w.random.Float64() < c.deadLines
 	for u := range 3 {
 		result := Result{Uplink: steering.UplinkIndex(u)}
@@ -140,6 +146,24 @@ func (w *world) post(c *clients) {
 		if i == to || c.everywhere {
 			n.table.Add(r, w.now)
 		}
+	}
+}
+
+// getsAms reports whether the first node sends the sender of a report to ams.
+func (w *world) getsAms(r Report) bool {
+	slice := r.Subnet.Addr().As16()[5] % steering.Slices
+	avoids := func(a steering.Avoided) bool { return a.Uplink == ams && slice >= a.Back }
+	return !slices.ContainsFunc(w.nodes[0].verdicts.Detours().Networks[r.Network].Avoided, avoids)
+}
+
+// restart starts all nodes again after a pause, with the decisions that they have saved.
+func (w *world) restart(pause time.Duration) {
+	stopped := w.now
+	w.now, w.late = w.now.Add(pause), nil
+	for i, n := range w.nodes {
+		w.start(i)
+		w.nodes[i].table.Recall(n.verdicts.Memo(w.network, stopped), w.now)
+		w.nodes[i].verdicts = Judge(Facts{Table: w.nodes[i].table, MaxShare: w.maxShare, Now: w.now})
 	}
 }
 
@@ -203,6 +227,7 @@ func (w *world) summary(n *node) string {
 	for _, c := range n.verdicts.Cuts {
 		parts = append(parts, fmt.Sprint(c.Network, " ", w.network.ColoName(c.Uplink), " ", c.Source))
 		note("lossy", c.Lossy)
+		note("trial", c.OnTrial)
 		note("ramp", c.Ramp.Active())
 		note("over", c.OverLimit)
 	}

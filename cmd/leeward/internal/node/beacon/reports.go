@@ -217,9 +217,9 @@ type nelReport struct {
 // maxAge is the age in milliseconds from which a report of NEL is history.
 const maxAge = 3_600_000
 
-// failure returns the uplink to which a connection has failed, and how long ago. TCP doubles the pause after each try,
-// so a connection that has timed out last tried the path in the middle of its time.
-func (r nelReport) failure(v *dnsserver.View, colo string) (steering.UplinkIndex, time.Duration, fate) {
+// failure returns the report that a connection to an uplink has failed. TCP doubles the pause after each try, so a
+// connection that has timed out last tried the path in the middle of its time.
+func (r nelReport) failure(v *dnsserver.View, colo string) (evidence.Report, fate) {
 	var body struct {
 		Type     string
 		ServerIP string  `json:"server_ip"`
@@ -227,26 +227,31 @@ func (r nelReport) failure(v *dnsserver.View, colo string) (steering.UplinkIndex
 		Elapsed  float64 `json:"elapsed_time"`
 	}
 	if r.Type != "network-error" || json.Unmarshal(r.Body, &body) != nil {
-		return 0, 0, noFailure
+		return evidence.Report{}, noFailure
 	}
 
-	// Not dns.address_changed: Chromium sends it with the same fields if a visitor aborts a request to a healthy address.
+	const changed = "dns.address_changed"
 	failed := body.Status == 0 && slices.Contains([]string{"tcp.timed_out", "tcp.refused", "tcp.reset", "tcp.closed",
-		"tcp.address_unreachable", "tcp.failed", "h2.ping_failed"}, body.Type)
+		"tcp.address_unreachable", "tcp.failed", "h2.ping_failed", changed}, body.Type)
 	u := v.Network.UplinkOf(parseHop(body.ServerIP))
 	switch {
 	case !failed || r.Age < 0 || body.Elapsed < 0 || r.Age+body.Elapsed > maxAge:
-		return 0, 0, noFailure
+		return evidence.Report{}, noFailure
 	case u == steering.NoUplink || !inService(v, u):
-		return 0, 0, noUplink
+		return evidence.Report{}, noUplink
 	case colo == "" || colo == v.Network.ColoName(u):
-		return 0, 0, sameColo
+		return evidence.Report{}, sameColo
 	}
-	return u, time.Duration(r.Age+body.Elapsed/2) * time.Millisecond, accepted
+
+	return evidence.Report{
+		Age:            time.Duration(r.Age+body.Elapsed/2) * time.Millisecond,
+		Results:        []evidence.Result{{Uplink: u, Outcome: evidence.Failed}},
+		AddressChanged: body.Type == changed,
+	}, accepted
 }
 
-// parseNEL returns the latest failure of each uplink in an upload to a node in the given colo. If there is none, the
-// fate is that of the report that came nearest to counting.
+// parseNEL returns the latest failure of each uplink and kind in an upload to a node in the given colo. If there is
+// none, the fate is that of the report that came nearest to counting.
 func parseNEL(body []byte, v *dnsserver.View, colo string) (reports []evidence.Report, f fate) {
 	var sent []nelReport
 	if json.Unmarshal(body, &sent) != nil {
@@ -255,16 +260,20 @@ func parseNEL(body []byte, v *dnsserver.View, colo string) (reports []evidence.R
 
 	f = noFailure
 	for _, r := range sent {
-		u, age, why := r.failure(v, colo)
-		i := slices.IndexFunc(reports, func(o evidence.Report) bool { return o.Results[0].Uplink == u })
-		switch {
-		case why != accepted:
+		report, why := r.failure(v, colo)
+		if why != accepted {
 			f = max(f, why)
+			continue
+		}
+
+		i := slices.IndexFunc(reports, func(o evidence.Report) bool {
+			return o.Results[0] == report.Results[0] && o.AddressChanged == report.AddressChanged
+		})
+		switch {
 		case i >= 0:
-			reports[i].Age = min(reports[i].Age, age)
+			reports[i].Age = min(reports[i].Age, report.Age)
 		case len(reports) < maxUplinks:
-			failed := []evidence.Result{{Uplink: u, Outcome: evidence.Failed}}
-			reports = append(reports, evidence.Report{Age: age, Results: failed})
+			reports = append(reports, report)
 		}
 	}
 

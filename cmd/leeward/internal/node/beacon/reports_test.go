@@ -62,7 +62,8 @@ func TestReports(t *testing.T) {
 		{"HTTP error", "nel", upload(nel("http.error", "10.0.0.1", 0, 503)), noFailure},
 		{"reset after the response", "nel", upload(nel("tcp.reset", "10.0.0.1", 0, 200)), noFailure},
 		{"abandoned", "nel", upload(nel("abandoned", "10.0.0.1", 0, 0)), noFailure},
-		{"moved", "nel", upload(nel("dns.address_changed", "10.0.0.1", 0, 0)), noFailure},
+		{"moved", "nel", upload(nel("dns.address_changed", "10.0.0.1", 0, 0), lost("10.0.0.1")),
+			"204 nel accepted 1; 2s 0 [{0 2 0s}] changed; 3s 0 [{0 2 0s}]"},
 		{"certificate", "nel", upload(nel("tls.cert.date_invalid", "10.0.0.1", 0, 0)), noFailure},
 		{"old", "nel", upload(nel("tcp.refused", "10.0.0.1", math.MaxInt, 0)), noFailure},
 		{"future", "nel", upload(nel("tcp.refused", "10.0.0.1", -1, 0)), noFailure},
@@ -75,6 +76,9 @@ func TestReports(t *testing.T) {
 		got := fmt.Sprint(f.ask(client, "POST /"+tt.path, tt.body).Code, " ", f.counted())
 		for _, r := range f.taken() {
 			got += fmt.Sprintf("; %v %d %v", r.Age, r.Lookup, r.Results)
+			if r.AddressChanged {
+				got += " changed"
+			}
 			if r.Subnet.String() != "198.51.100.0/24" || r.Network.String() != "198.51.0.0/16" ||
 				(r.Source == evidence.NEL) != (tt.path == "nel") {
 				t.Errorf("%s: %+v", tt.name, r)
