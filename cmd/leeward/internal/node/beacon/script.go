@@ -30,11 +30,16 @@ const (
 	scriptCaching = "private, max-age=300, stale-while-revalidate=604800, stale-if-error=604800"
 )
 
-// localNames are the script's own names that compact replaces by a capital letter.
-const localNames = "limit fetches tick plain send away path paths clock count sent first broken waited judge entries " +
-	"own times tried colo more measure spoilt observer start now"
+// localNames are the script's own names that compact replaces by one of shortNames each.
+const (
+	localNames = "limit fetches tick probe send away path paths clock count sent first broken waited judge entries " +
+		"own times tried colo more measure spoilt observer start now pace spread time starts setup lag stalls " +
+		"witness rtt list done url post order hint cancel stopper probes wanted judged"
+	shortNames = "ABCDEFGHIJKLMNOPQRSTUVWXYZbcdfghjklmoqstuvwxyz"
+)
 
-// compact returns the script without comments, spare spaces, long names, and its argument.
+// compact returns the script without comments, spare spaces, long names, and its argument. Each octet that it saves
+// leaves more room for uplinks.
 func compact(script string) string {
 	var b strings.Builder
 	for line := range strings.Lines(script[:strings.LastIndex(script, "({")]) {
@@ -45,13 +50,12 @@ func compact(script string) string {
 
 	script = b.String()
 	for i, name := range strings.Fields(localNames) {
-		script = regexp.MustCompile(`\b`+name+`\b`).ReplaceAllString(script, string(rune('A'+i)))
+		script = regexp.MustCompile(`\b`+name+`\b`).ReplaceAllString(script, shortNames[i:i+1])
 	}
 
-	pairs := []string{", ", ",", ": ", ":", "{ ", "{", " }", "}", " (", "(", ") {", "){", "{\n", "{", "\n}", "}"}
-	for op := range strings.FieldsSeq("= => == != && || ||= ??= < > <= >= * - + ? :") {
-		pairs = append(pairs, " "+op+" ", op)
-	}
+	// Only words need a space between them. The script has no string with a space.
+	script = regexp.MustCompile(` ?([^\w\s]) ?`).ReplaceAllString(script, "$1")
+	pairs := []string{"const ", "let ", "{\n", "{", "\n}", "}", ",\n}", "}", ",\n", ",", "|\n", "|", ">\n", ">"}
 	return strings.NewReplacer(pairs...).Replace(script)
 }
 

@@ -1,13 +1,15 @@
 // Runs the script on standard input in an imitation of a browser, with a virtual clock. It prints one report.
 import assert from 'node:assert/strict'
+import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { runInNewContext } from 'node:vm'
 
 const script = readFileSync(0, 'utf8')
+setMaxListeners(100) // all fetches of a visit listen to one signal
 
-// delay(colo, n) is the time that fetch number n takes. From busy[0] to busy[1], the page runs no task.
+// delay(colo, n, at) is the time that fetch number n takes. From busy[0] to busy[1], the page runs no task.
 async function visit({ delay = (colo, n) => n ? 20 : 60 + colo.length, busy = [0, 0], hiddenAt = Infinity,
-  onLine = true, blocked = '', deaf = '', cached = false, luck = 0, text = script }) {
+  onLine = true, blocked = '', deaf = '', cached = false, luck = 0, text = script, lastTrip = () => 20 }) {
   let now = 0, violation = e => e
   const timers = [], entries = [], posts = [], counts = {}, links = []
   const after = (run, ms) => timers.push({ run, at: now + ms })
@@ -26,7 +28,8 @@ async function visit({ delay = (colo, n) => n ? 20 : 60 + colo.length, busy = [0
       return reject()
     }
 
-    const n = counts[colo] = (counts[colo] ?? -1) + 1, took = delay(colo, n), shake = n ? 0 : took - 20
+    const n = counts[colo] = (counts[colo] ?? -1) + 1, took = delay(colo, n, now)
+    const shake = n ? 0 : took - lastTrip(colo, now + took)
     const entry = { name: url, connectStart: began, connectEnd: began + shake, requestStart: began + shake }
     after(() => o.signal.aborted || resolve(entries.push({ ...entry, responseStart: began + took })), took)
   })
@@ -77,6 +80,36 @@ for (const [name, world, want] of Object.entries({
 }).map(([name, row]) => [name, ...row])) {
   assert.equal(`${name}: ${(await visit(Object(world))).seen}`, `${name}: ${want}`)
 }
+
+// From one time to another, the visitor's own line adds a queue to each trip. The queue then drains. lost(n) is what
+// fetch number n of ams needs on top.
+function busyLine({ rtts, queue, from, to, lost = () => 0 }) {
+  const wait = at => at < from ? 0 : Math.max(0, queue - Math.max(0, at - to))
+  const trip = (colo, at) => rtts[colo] + wait(at + rtts[colo])
+  const last = {}
+  const delay = (colo, n, began) => {
+    let at = began
+    for (let trips = n ? 1 : 3; trips > 0; trips--) at += last[colo] = trip(colo, at)
+    return at - began + (colo == 'ams' ? lost(n) : 0)
+  }
+  return { delay, lastTrip: colo => last[colo] }
+}
+
+// No moment of a busy line makes an uplink look bad, or a far one look faster.
+for (const far of [60, 190, 280]) for (const queue of [250, 400, 800]) {
+  for (const from of [0, 200, 700, 1300]) for (const length of [500, 900, 3000]) {
+    const line = { rtts: { ams: 30, lhr: far, iad: far + 20 }, queue, from, to: from + length }
+    const { posts, seen } = await visit(busyLine(line))
+    const [near, other] = posts.length ? JSON.parse(posts[0].body).results : []
+    const blames = /stalled|failed/.test(seen) || other?.ms > 0 && other.ms < near.ms
+    assert.ok(!blames, `${JSON.stringify(line)}: ${seen}`)
+  }
+}
+
+// A fault shows in spite of a busy moment.
+const moment = { rtts: { ams: 30, lhr: 100, iad: 190 }, queue: 200, from: 0, to: 400 }
+assert.match((await visit(busyLine({ ...moment, lost: n => n == 4 ? 230 : 0 }))).seen, /^stalled 30, reached/)
+assert.match((await visit(busyLine({ ...moment, lost: () => Infinity }))).seen, /^failed 0, reached/)
 
 const [post] = (await visit({ delay: ams(() => Infinity) })).posts
 assert.ok(post.at <= 2200, `posted after ${post.at} ms`)
