@@ -9,6 +9,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/steering"
+	"leeward/steering/evidence"
 )
 
 // Snapshot is the state that a node saves for its next start.
@@ -16,6 +17,7 @@ type Snapshot struct {
 	Verdicts  []steering.Remembered // nil without colos: then the verdicts on disk are kept
 	Overrides []steering.Override
 	Notes     []cluster.Note
+	Beacon    *evidence.Memo // immutable; nil: the decisions on disk are kept
 }
 
 // Saver writes the state to disk, so that the loop that computes verdicts never waits for the disk.
@@ -119,6 +121,11 @@ func (s *Saver) write(next Snapshot) {
 	if next.Verdicts != nil && !slices.Equal(next.Verdicts, s.last.Verdicts) && err == nil {
 		if err = s.directory.KeepVerdicts(next.Verdicts); err == nil {
 			s.last.Verdicts = next.Verdicts
+		}
+	}
+	if next.Beacon != nil && next.Beacon != s.last.Beacon && err == nil {
+		if err = s.directory.KeepBeacon(next.Beacon); err == nil {
+			s.last.Beacon = next.Beacon
 		}
 	}
 	failing := s.Problem() != ""

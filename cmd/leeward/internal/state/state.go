@@ -28,6 +28,7 @@ import (
 	"leeward/cmd/leeward/internal/serving/hosts"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/steering/evidence"
 )
 
 // format is the version of the file format.
@@ -36,6 +37,7 @@ const format = 1
 // The files of a state directory.
 const (
 	verdictsFile  = "verdicts.json"
+	beaconFile    = "beacon.json"
 	overridesFile = "overrides.json"
 	notesFile     = "notes.json"
 	acceptedFile  = "accepted.json"
@@ -114,6 +116,20 @@ func (d Directory) Verdicts() ([]steering.Remembered, error) {
 
 // KeepVerdicts stores verdicts in place of the earlier ones.
 func (d Directory) KeepVerdicts(list []steering.Remembered) error { return save(d, verdictsFile, list) }
+
+// Beacon returns the stored decisions on client networks, or nil.
+func (d Directory) Beacon() (*evidence.Memo, error) {
+	list, err := load[evidence.Memo](d, beaconFile)
+	if len(list) == 0 {
+		return nil, err
+	}
+	return &list[0], nil
+}
+
+// KeepBeacon replaces the stored decisions on client networks.
+func (d Directory) KeepBeacon(m *evidence.Memo) error {
+	return create(d, beaconFile, []evidence.Memo{*m})
+}
 
 // Overrides returns the stored overrides.
 func (d Directory) Overrides() ([]steering.Override, error) {

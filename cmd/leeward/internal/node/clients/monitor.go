@@ -4,6 +4,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -40,7 +41,8 @@ type Monitor struct {
 	refused atomic.Bool // the beacon has been overloaded since the last judgement
 	table   table       // only Run uses it
 
-	inherited atomic.Pointer[evidence.Memo] // of the process that this one replaces
+	inherited atomic.Pointer[evidence.Memo] // of the process that ran before this one
+	toSave    atomic.Pointer[evidence.Memo]
 }
 
 // input is what the node's loop tells the monitor.
@@ -196,9 +198,33 @@ func (m *Monitor) judge() {
 
 	verdicts := in.judge(m.table.Table, before.verdicts, now)
 	m.cluster.SendSums(m.table.Packets(verdicts, m.cluster.SumsSize(), now))
-	m.logChanges(in, before.verdicts, verdicts)
+	changes := slices.Concat(
+		cutChanges(in.network, before.verdicts, verdicts),
+		overtakeChanges(in.network, before.verdicts, verdicts),
+	)
+	m.logChanges(changes, in.config.Beacon.Mode)
+	m.note(verdicts, in.network, len(changes) > 0)
 	m.publish(in, before, verdicts)
 }
+
+// saveEvery is how often the decisions are saved while only their evidence changes.
+const saveEvery = time.Minute
+
+// note renews the result of ToSave if it is due. A node that has no decisions writes nothing.
+func (m *Monitor) note(v *evidence.Verdicts, n *steering.Network, urgent bool) {
+	last, now := m.toSave.Load(), m.cluster.Time()
+	if last != nil && !urgent && now.Sub(last.At).Abs() < saveEvery {
+		return
+	}
+
+	last = cmp.Or(last, m.inherited.Load(), &evidence.Memo{})
+	if memo := v.Memo(n, now); len(memo.Decisions)+len(last.Decisions) > 0 {
+		m.toSave.Store(&memo)
+	}
+}
+
+// ToSave returns the decisions for the state directory, or nil. It returns the same pointer until a write is due.
+func (m *Monitor) ToSave() *evidence.Memo { return m.toSave.Load() }
 
 func (in *input) judge(t *evidence.Table, before *evidence.Verdicts, now time.Time) *evidence.Verdicts {
 	return evidence.Judge(evidence.Facts{
@@ -246,40 +272,6 @@ func (m *Monitor) publish(in *input, before *result, verdicts *evidence.Verdicts
 		defer util.Signal(m.changed)
 	}
 	m.result.Store(r)
-}
-
-// mostLogged is the number of cuts of one judgement that get a line in the log.
-const mostLogged = 20
-
-// logChanges logs the cuts that have begun or ended.
-func (m *Monitor) logChanges(in *input, before, after *evidence.Verdicts) {
-	type path struct {
-		network steering.ClientNetwork
-		uplink  steering.UplinkIndex
-	}
-	ended, logged := map[path]bool{}, 0
-	write := func(level func(string, ...any), message string, p path) {
-		if logged++; logged <= mostLogged {
-			level(message, "network", p.network.String(), "uplink", in.network.UplinkName(p.uplink), "mode", in.config.Beacon.Mode)
-		}
-	}
-
-	for _, c := range before.Cuts {
-		ended[path{c.Network, c.Uplink}] = true
-	}
-	for _, c := range after.Cuts {
-		p := path{c.Network, c.Uplink}
-		if !ended[p] {
-			write(m.log.Warn, "clients cannot reach an uplink", p)
-		}
-		delete(ended, p)
-	}
-	for p := range ended {
-		write(m.log.Info, "clients no longer avoid an uplink", p)
-	}
-	if logged > mostLogged {
-		m.log.Warn("more cuts changed: see leeward beacon", "cuts", logged-mostLogged)
-	}
 }
 
 // Memo returns the decisions for the next process, or nil.

@@ -111,4 +111,13 @@ func TestClientsMove(t *testing.T) {
 
 	reload("off")
 	testenv.WaitFor(t, "the mode is off", func() bool { return collector.addressFor(t, www, client) == ams })
+
+	// Now only the state directory has the cut, and the colos have changed since it was saved.
+	c.stop(t, mover)
+	p.appendConfig(t, fmt.Sprintf(beacon, "", "on"))
+	p.edit(t, "{name: ns1, colo: ams}", "{name: ns2, colo: lhr}")
+	p.edit(t, "{directory: state}", "{directory: state2}")
+	if got := c.start(t, p.dir+"/leeward.yaml").addressFor(t, www, client); got != lhr {
+		t.Errorf("after a restart, the client gets %s", got)
+	}
 }

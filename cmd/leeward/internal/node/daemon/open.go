@@ -44,7 +44,6 @@ import (
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
-	"leeward/steering/evidence"
 	"leeward/zones"
 	"leeward/zones/transfer"
 	"leeward/zones/update"
@@ -388,7 +387,10 @@ func (d *Daemon) connectHealth() {
 	if saved.Verdicts, err = d.state.Verdicts(); err != nil {
 		d.log.Warn("cannot load the saved verdicts", "error", err)
 	}
-	var memo *evidence.Memo
+	memo, err := d.state.Beacon()
+	if err != nil {
+		d.log.Warn("cannot load the saved cuts and overtakes", "error", err)
+	}
 	if former != nil {
 		saved.Verdicts, memo = former.State.Verdicts, former.State.Evidence
 	}

@@ -391,7 +391,7 @@ func (d *Daemon) renew() {
 	view.MovesClients = in.Config.Beacon != nil && in.Config.Beacon.Mode == "on"
 	d.clients.Apply(view, in.Config)
 
-	saved := state.Snapshot{Overrides: d.node.Overrides(), Notes: d.node.AllNotes()}
+	saved := state.Snapshot{Overrides: d.node.Overrides(), Notes: d.node.AllNotes(), Beacon: d.clients.ToSave()}
 	if view.Verdicts != nil {
 		saved.Verdicts = view.Verdicts.Remember()
 		d.control.Observe(view, before, time.Now())
