@@ -344,6 +344,9 @@ func beaconWithoutFigures(b *api.Beacon) *api.Beacon {
 			Clients: c.Clients, Uplink: c.Uplink, State: c.State, To: c.To, Except: c.Except, Ramp: roundRamp(c.Ramp),
 		})
 	}
+	for _, o := range b.Overtakes {
+		bare.Overtakes = append(bare.Overtakes, api.Overtake{Clients: o.Clients, State: o.State, Since: o.Since})
+	}
 	return bare
 }
 

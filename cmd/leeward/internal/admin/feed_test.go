@@ -234,6 +234,16 @@ func TestFingerprint(t *testing.T) {
 	}
 }
 
+func TestFingerprintOfOvertakes(t *testing.T) {
+	of := func(state string, ms float64) string {
+		o := api.Overtake{State: state, Order: []api.RoundTrip{{Colo: "ams", Ms: ms}}}
+		return string(fingerprint(api.Status{Beacon: &api.Beacon{Overtakes: []api.Overtake{o}}}))
+	}
+	if moved := of(api.DetourMoved, 20); moved != of(api.DetourMoved, 40) || moved == of(api.DetourOverLimit, 20) {
+		t.Error("the fingerprint must follow the state of an overtake, and not its round trips")
+	}
+}
+
 func TestMeter(t *testing.T) {
 	at := time.Now()
 	m := &meter{}

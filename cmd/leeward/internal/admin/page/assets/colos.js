@@ -2,7 +2,7 @@
 
 import { h } from './dom.js'
 import { checkTable } from './checks.js'
-import { cutsCard } from './cuts.js'
+import { cutsCard, overtakesCard } from './cuts.js'
 import { drainButton, drainOrEnd } from './drain.js'
 import { count, label, percent, rate, shownVerdict } from './format.js'
 import { incidentsCard } from './incidents.js'
@@ -95,6 +95,7 @@ export function coloPage({ item }) {
     body: [
       colo.demand && demandFigures(colo.demand),
       cutsCard({ colo: item }),
+      overtakesCard({ colo: item }),
       uplinksOf(colo).map(uplinkCard),
       checks.length > 0 && card('Checks', checkTable(checks)),
       nodes.length > 0 && card('Nodes', nodeTable(nodes)),

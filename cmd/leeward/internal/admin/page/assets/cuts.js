@@ -1,4 +1,4 @@
-// What clients report: networks that cannot use a healthy uplink.
+// What clients report: networks that cannot use a healthy uplink, or that reach another colo faster.
 
 import { h } from './dom.js'
 import { count, number, percent } from './format.js'
@@ -27,6 +27,10 @@ function stateCell({ state, except }) {
   return [badge(tone, words), why && below(why)]
 }
 
+const unlisted = n => n > 0 && h('p', { class: 'below' }, `${number(n)} more: see the page of each colo.`)
+
+const clientsColumn = { head: 'Clients', cell: ({ clients: c }) => [c.network, c.name && below(c.name)] }
+
 // cutsCard lists the first cuts of all colos, or those of one.
 export function cutsCard({ colo = '', most = Infinity }) {
   const all = cuts().filter(c => !colo || c.colo === colo)
@@ -40,7 +44,7 @@ export function cutsCard({ colo = '', most = Infinity }) {
       items: all.slice(0, most),
       key: c => `${c.clients.network} ${c.uplink}`,
       columns: [
-        { head: 'Clients', cell: ({ clients }) => [clients.network, clients.name && below(clients.name)] },
+        clientsColumn,
         { head: 'State', class: 'plain', cell: stateCell },
         { head: 'Cannot use', cell: c => coloLink(c.uplink) },
         { head: 'Sent to', cell: c => (hasMoved(c) && c.to ? coloLink(c.to) : quiet('–')) },
@@ -49,5 +53,29 @@ export function cutsCard({ colo = '', most = Infinity }) {
         { head: 'Share of clients', class: 'number', cell: c => percent(c.share) },
       ],
     }),
-    more > 0 && h('p', { class: 'below' }, `${number(more)} more: see the page of each colo.`))
+    unlisted(more))
+}
+
+// overtakesCard lists the first overtakes of all colos, or those of one.
+export function overtakesCard({ colo = '', most = Infinity }) {
+  const concerned = o => !colo || o.nearest === colo || o.order[0].colo === colo
+  const all = world.status.beacon?.overtakes.filter(concerned) ?? []
+  if (!all.length) return null
+
+  const more = (colo ? all.length : world.status.beacon.overtakes_total) - Math.min(most, all.length)
+  return card('Clients with a faster colo',
+    table({
+      caption: 'Overtakes',
+      items: all.slice(0, most),
+      key: o => `${o.clients.network} ${o.nearest}`,
+      columns: [
+        clientsColumn,
+        { head: 'State', class: 'plain', cell: o => badge('info', o.state) },
+        { head: 'Nearest', cell: o => coloLink(o.nearest) },
+        { head: 'Fastest', cell: o => coloLink(o.order[0].colo) },
+        { head: 'Since', class: 'nowrap', cell: o => when(o.since) },
+        { head: 'Round trips', class: 'wide', cell: o => o.order.map(r => `${r.colo} ${r.ms} ms`).join(', ') },
+      ],
+    }),
+    unlisted(more))
 }

@@ -2,7 +2,7 @@
 
 import { h } from './dom.js'
 import { coloState } from './colos.js'
-import { cutsCard } from './cuts.js'
+import { cutsCard, overtakesCard } from './cuts.js'
 import { drainButton } from './drain.js'
 import { drainsCard } from './drains.js'
 import { levels, troubleTone } from './effect.js'
@@ -40,6 +40,7 @@ export function overviewPage() {
       keyFigures(),
       card({ title: 'Steered names', note: all && 'the worst first', actions: all },
         nameTable(names.names.slice(0, maxNames))),
+      overtakesCard({ most: maxCuts }),
       !may('operate') && zonesCard(),
       may('operate') && overrides.length > 0 && drainsCard(),
       may('operate') && colos.length > 0 && mapCard(),

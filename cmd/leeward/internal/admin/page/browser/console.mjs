@@ -288,6 +288,17 @@ async function cutClients({ page }) {
   await has(page, 'main [aria-label=Cuts]', '200.160.0.0/16')
   await has(page, '[aria-label=Cuts]', markup)
   await isText(page)
+
+  const overtakes = await page.evaluate(async () => { // the demo would need minutes to move a network for latency
+    const module = file => import(`${location.origin}/page/${file}.js`)
+    const [{ world }, { overtakesCard }] = await Promise.all([module('world'), module('cuts')])
+    const { beacon } = world.status, [{ clients, since }] = beacon.cuts
+    const order = [{ colo: 'lhr', ms: 20 }, { colo: 'iad', ms: 120 }]
+    beacon.overtakes = [{ clients, since, order, nearest: 'iad', state: 'moved' }]
+    return ['iad', 'lhr', 'ams'].map(colo => overtakesCard({ colo })?.textContent ?? '')
+  })
+  assert.match(overtakes[0], /200\.160\.0\.0\/16.*moved.*iad.*lhr.*\d.*lhr 20 ms, iad 120 ms/)
+  assert.deepEqual(overtakes.slice(1).map(Boolean), [true, false])
   await go(page, '#/', 'Overview')
 }
 
