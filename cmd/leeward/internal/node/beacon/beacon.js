@@ -77,6 +77,7 @@
     if (host) document.head.append(hint)
 
     let now = 0, spoilt = false
+    /** @type {any[]} */
     const paths = uplinks.map(([name, ping]) => ({ name, ping, url: new URL(ping).href, count: 0 }))
     const entries = [], stopper = new AbortController()
     const observer = new PerformanceObserver(list => entries.push(...list.getEntries()))

@@ -43,7 +43,7 @@ const (
 func compact(script string) string {
 	var b strings.Builder
 	for line := range strings.Lines(script[:strings.LastIndex(script, "({")]) {
-		if line = strings.TrimLeft(line, " "); line != "\n" && !strings.HasPrefix(line, "//") {
+		if line = strings.TrimLeft(line, " "); line != "\n" && !strings.HasPrefix(line, "/") {
 			b.WriteString(line)
 		}
 	}

@@ -7,7 +7,9 @@ import { runInNewContext } from 'node:vm'
 const script = readFileSync(0, 'utf8')
 setMaxListeners(100) // all fetches of a visit listen to one signal
 
-// delay(colo, n, at) is the time that fetch number n takes. From busy[0] to busy[1], the page runs no task.
+// delay(colo, n, at) is the time that fetch number n takes, and lastTrip(colo) the part of it after the handshake.
+// From busy[0] to busy[1], the page runs no task.
+/** @param {any} world */
 async function visit({ delay = (colo, n) => n ? 20 : 60 + colo.length, busy = [0, 0], hiddenAt = Infinity,
   onLine = true, blocked = '', deaf = '', cached = false, luck = 0, text = script, lastTrip = () => 20 }) {
   let now = 0, violation = e => e
@@ -29,7 +31,7 @@ async function visit({ delay = (colo, n) => n ? 20 : 60 + colo.length, busy = [0
     }
 
     const n = counts[colo] = (counts[colo] ?? -1) + 1, took = delay(colo, n, now)
-    const shake = n ? 0 : took - lastTrip(colo, now + took)
+    const shake = n ? 0 : took - lastTrip(colo)
     const entry = { name: url, connectStart: began, connectEnd: began + shake, requestStart: began + shake }
     after(() => o.signal.aborted || resolve(entries.push({ ...entry, responseStart: began + took })), took)
   })
@@ -83,6 +85,7 @@ for (const [name, world, want] of Object.entries({
 
 // From one time to another, the visitor's own line adds a queue to each trip. The queue then drains. lost(n) is what
 // fetch number n of ams needs on top.
+/** @param {any} line */
 function busyLine({ rtts, queue, from, to, lost = () => 0 }) {
   const wait = at => at < from ? 0 : Math.max(0, queue - Math.max(0, at - to))
   const trip = (colo, at) => rtts[colo] + wait(at + rtts[colo])
