@@ -147,22 +147,56 @@ static __always_inline int limited(struct address *from, struct lease *l, __u64 
 	return l->cost && (fill(from->high, l->cost, l->burst, now) || fill(from->high >> spare | 1ULL << 63, l->cost / 8, l->burst, now));
 }
 
+// whereabouts says by which address a client is located, as in dnsserver/answer_locate.go.
+struct whereabouts {
+	struct address *client;
+	struct address *resolver; // 0: it is the client
+	struct address addr;      // one of the two; locate sets this and the following fields
+	__u32 depth;              // length of the prefix around the client in which the same one counts
+	__u32 own_region;         // the leaf for the client if the resolver stands in for it, and otherwise 0
+};
+
+// locate lets the resolver stand in for a client subnet that the client map does not know, unless that has a detour. It
+// returns 0 if the map is not ready.
+static __always_inline int locate(struct whereabouts *w, struct lease *l)
+{
+	struct address *c = w->client;
+	w->addr = *c;
+	if (!w->resolver)
+		return 1;
+
+	__u32 unknown = find_leaf(c->high, c->low, c->ipv6, l->unknown);
+	w->depth = depth_of(unknown);
+	if (!number_of(unknown))
+		return unknown != 0;
+
+	__u32 region = find_leaf(c->high, c->low, c->ipv6, l->tries[REGION]);
+	if (depth_of(region) > w->depth)
+		w->depth = depth_of(region);
+	if (!number_of(region)) {
+		w->addr = *w->resolver;
+		w->own_region = region;
+	}
+	return region != 0;
+}
+
 // add_facets adds facets of the client to a question, and notes the depths of the leaves that it finds. It returns 0 if
 // the client map is not ready.
-static __always_inline int add_facets(struct question *q, __u8 facets, struct address *client, struct lease *l,
+static __always_inline int add_facets(struct question *q, __u8 facets, struct whereabouts *w, struct lease *l,
 				      __u8 *depths)
 {
+	struct address *client = w->client;
 	__u8 missing = facets & ~q->facets;
 	q->facets = facets;
 #pragma unroll
 	for (int i = 0; i < TRIES; i++) {
 		if (!(missing & 1 << i))
 			continue;
-		__u32 leaf = find_leaf(client->high, client->low, client->ipv6, l->tries[i]);
+		__u32 leaf = find_leaf(w->addr.high, w->addr.low, w->addr.ipv6, l->tries[i]);
 		if (!leaf)
 			return 0;
 		q->numbers[i] = number_of(leaf) + (i == REGION);
-		depths[i] = depth_of(leaf);
+		depths[i] = depth_of(w->own_region ? w->own_region : leaf);
 	}
 
 	if (missing & (BY_SLICE | BY_KEY)) {
@@ -188,12 +222,14 @@ __noinline __u32 scope_of(__u32 facets, __u32 depths, __u32 ipv6, __u32 known)
 }
 
 // find returns the ready answer, or reports the question if there is none.
-static __always_inline struct answer *find(struct question *q, struct address *client, __u16 id, struct lease *l,
+static __always_inline struct answer *find(struct question *q, struct whereabouts *w, __u16 id, struct lease *l,
 					   __u8 *depths)
 {
 	struct answer *a = bpf_map_lookup_elem(&answers, q);
+	if (a && a->size == 0 && !locate(w, l))
+		return 0;
 	for (int step = 0; step < MOST_STEPS && a && a->size == 0; step++) {
-		if (!add_facets(q, a->facets, client, l, depths))
+		if (!add_facets(q, a->facets, w, l, depths))
 			return 0;
 		a = bpf_map_lookup_elem(&answers, q);
 	}
@@ -292,22 +328,18 @@ int answer(struct xdp_md *ctx)
 		return XDP_PASS;
 	if (!options.source)
 		client = d.from;
-	struct answer *a = find(&q, &client, bpf_ntohs(msg->id), lease, (__u8 *)&depths);
+	struct whereabouts where = {.client = &client, .resolver = options.source ? &d.from : 0};
+	struct answer *a = find(&q, &where, bpf_ntohs(msg->id), lease, (__u8 *)&depths);
 	if (!a)
 		return XDP_PASS;
 	__u32 tail = a->size;
 	if (tail == 0 || tail > LONGEST_TAIL)
 		return XDP_PASS;
-	if (options.source && q.facets) {
-		__u32 leaf = find_leaf(client.high, client.low, client.ipv6, lease->unknown);
-		if (!leaf || number_of(leaf)) // the sockets locate such a client by its resolver
-			return XDP_PASS;
-		if (a->facets)
-			options.scope = scope_of(a->facets, depths, client.ipv6, depth_of(leaf));
-	}
 	int cookie = a->cookie ? answer_cookie(&options, &d.from, lease, now) : COOKIE_FIRST;
 	if (!cookie || (cookie != COOKIE_GOOD && limited(&d.from, lease, now)))
 		return XDP_PASS;
+	if (options.source && a->facets)
+		options.scope = scope_of(a->facets, depths, client.ipv6, where.depth);
 
 	// From here on, msg is the beginning of the response, up to the end of the question.
 	__u8 rd = msg->flags[0] & 1;
