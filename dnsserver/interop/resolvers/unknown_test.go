@@ -53,7 +53,10 @@ func TestUnknownSubnets(t *testing.T) {
 // builtInMap returns the built-in map, in which the resolvers of this host are in Tokyo.
 func builtInMap(t *testing.T, network *steering.Network) *geo.Map {
 	t.Helper()
-	network = network.Located([]steering.Location{{Lat: 52.3, Lon: 4.8}, {Lat: 38.9, Lon: -77.5}, {Lat: 35.8, Lon: 140.4}})
+	for i, at := range []steering.Location{{Lat: 52.3, Lon: 4.8}, {Lat: 38.9, Lon: -77.5}, {Lat: 35.8, Lon: 140.4}} {
+		network.Colos()[i].Location = at
+	}
+
 	database, err := geo.Embedded()
 	if err != nil {
 		t.Fatal(err)
