@@ -194,9 +194,9 @@ var welcome = template.Must(template.New("welcome").Parse(`
 Six colos run on this machine, each with a name server: 127.1.0.53 (ams), 127.2.0.53 (lhr), 127.3.0.53 (iad),
 127.4.0.53 (sjc), 127.5.0.53 (sin), 127.6.0.53 (nrt), all on port {{.Port}}.
 
-Ask any of them for clients in London, in California and in Japan:
+Ask any of them for clients in London, in New York and in Japan:
   dig @127.1.0.53 -p {{.Port}} www.example.com +subnet=81.2.69.0/24
-  dig @127.2.0.53 -p {{.Port}} www.example.com +subnet=8.8.8.0/24
+  dig @127.2.0.53 -p {{.Port}} www.example.com +subnet=128.59.1.0/24
   dig @127.3.0.53 -p {{.Port}} www.example.com +subnet=133.11.0.0/16
 
 Make an upstream fail, which affects three colos. Ask again, see why, and repair it:

@@ -98,7 +98,7 @@ func (d *Demo) ask(t testing.TB, n int, subnet string) demoAnswer {
 
 const (
 	london = "81.2.69.0/24"
-	states = "8.8.8.0/24"
+	states = "128.59.1.0/24"
 	japan  = "133.11.0.0/16"
 )
 
