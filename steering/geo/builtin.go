@@ -100,6 +100,32 @@ func (r *areaRecords) detailsAt(uint32) details { return details{} }
 
 func locationOf(a areas.Area) steering.Location { return steering.Location{Lat: a.Lat, Lon: a.Lon} }
 
+// onePlaceKm is how far from a larger area of its country a server may be, and still count as being there. The built-in
+// map cannot tell nearer servers apart with confidence, and those at one place share their clients.
+const onePlaceKm = 1000
+
+// areaKey identifies an area by the values that a map has for it.
+type areaKey struct {
+	at      steering.Point
+	country steering.Country
+}
+
+// placesOfServers returns for each area the location of the servers in it.
+func placesOfServers() map[areaKey]steering.Point {
+	list, _ := areas.ReadList(strings.NewReader(areasCSV)) // the list is part of the program
+
+	places, centres := map[areaKey]steering.Point{}, map[string][]steering.Location{}
+	for _, a := range list { // the largest of each country first
+		at := locationOf(a)
+		i := slices.IndexFunc(centres[a.Country], func(c steering.Location) bool { return c.Km(at) <= onePlaceKm })
+		if i < 0 {
+			i, centres[a.Country] = len(centres[a.Country]), append(centres[a.Country], at)
+		}
+		places[areaKey{at.Point(), steering.Country([]byte(a.Country))}] = centres[a.Country][i].Point()
+	}
+	return places
+}
+
 // nameOfArea returns a name such as "Los Angeles (US)".
 func nameOfArea(city, country string) string {
 	if city == "" {

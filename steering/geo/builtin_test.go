@@ -131,3 +131,25 @@ func TestRegionsAreNamedByCities(t *testing.T) {
 		}
 	}
 }
+
+func TestServersOfOneCountryShareAPlaceUnlessFarApart(t *testing.T) {
+	m := compile(t, geo.Options{Database: embedded(t), Traits: steering.TraitLocation})
+	for _, row := range []struct {
+		a, b string
+		same bool
+	}{
+		{"141.2.0.1", "129.187.0.1", true},  // Frankfurt and Munich
+		{"141.2.0.1", "145.100.0.1", false}, // and Amsterdam
+		{"128.59.1.1", "128.32.1.1", false}, // New York and Berkeley
+	} {
+		a, b := netip.MustParseAddr(row.a), netip.MustParseAddr(row.b)
+		if same := m.Site(a).At == m.Site(b).At; same != row.same {
+			t.Errorf("%s and %s at one place: %t", a, b, same)
+		}
+
+		asClientA, _ := m.At(a)
+		if asClientB, _ := m.At(b); asClientA == asClientB {
+			t.Errorf("clients at %s and %s have one location", a, b)
+		}
+	}
+}

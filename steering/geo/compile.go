@@ -73,6 +73,10 @@ func Compile(o Options) (*Map, error) {
 		}
 	}
 
+	if len(m.builtIn) > 0 && o.Traits&steering.TraitLocation != 0 {
+		m.serverPlaces = placesOfServers()
+	}
+
 	m.locateColos(&o)
 	if m.fallback = o.Fallback; m.fallback != (steering.Location{}) {
 		m.fallbackPoint = m.fallback.Point()

@@ -41,7 +41,13 @@ func (m *Map) HasState(o steering.Origin) bool { return slices.Contains(m.states
 func (m *Map) Site(addr netip.Addr) steering.Site {
 	point, _ := m.find(addr, pointTrie)
 	system, _ := m.find(addr, asnTrie)
-	return steering.Site{At: m.points[point], ASN: m.asns[system], ASName: m.asNames[m.asns[system]]}
+	country, _ := m.Country(addr)
+
+	at := m.points[point]
+	if place, ok := m.serverPlaces[areaKey{at, country}]; ok {
+		at = place
+	}
+	return steering.Site{At: at, ASN: m.asns[system], ASName: m.asNames[m.asns[system]]}
 }
 
 // Colos returns the location of each colo. unknown names the colos that neither the configuration nor any file locates;

@@ -32,6 +32,8 @@ type Map struct {
 	points    []steering.Point   // the first means unknown
 	asNames   map[uint32]string
 
+	serverPlaces map[areaKey]steering.Point // nil: the map has no locations from the built-in map
+
 	fallbackPoint steering.Point // zero: there is no fallback
 	colos         []steering.Location
 	unknownColos  []string
