@@ -55,6 +55,9 @@ func (w World) Nets() string {
 	for _, c := range w.Colos {
 		fmt.Fprintf(&b, "%s @%g,%g\n", w.ClientPrefix(c.Name), c.Lat, c.Lon)
 	}
+	if len(w.Colos) > 0 { // otherwise the other clients would be located by their resolver
+		fmt.Fprintf(&b, "198.18.0.0/16 @%g,%g\n", w.Colos[0].Lat, w.Colos[0].Lon)
+	}
 	return b.String()
 }
 
