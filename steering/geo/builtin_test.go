@@ -138,9 +138,9 @@ func TestServersOfOneCountryShareAPlaceUnlessFarApart(t *testing.T) {
 		a, b string
 		same bool
 	}{
-		{"141.2.0.1", "129.187.0.1", true},  // Frankfurt and Munich
-		{"141.2.0.1", "145.100.0.1", false}, // and Amsterdam
-		{"128.59.1.1", "128.32.1.1", false}, // New York and Berkeley
+		{"134.100.0.1", "129.187.0.1", true},  // Hamburg and Munich
+		{"134.100.0.1", "145.100.0.1", false}, // Hamburg and Amsterdam
+		{"128.59.1.1", "128.32.1.1", false},   // New York and Berkeley
 	} {
 		a, b := netip.MustParseAddr(row.a), netip.MustParseAddr(row.b)
 		if same := m.Site(a).At == m.Site(b).At; same != row.same {
