@@ -15,6 +15,8 @@ type landmark struct {
 	at    steering.Location
 	in    steering.Country
 	share float64 // of all IPv4 addresses
+
+	nearby []areas.Area // those that may give it a name; set only if it is kept
 }
 
 func largestFirst(a, b landmark) int { return cmp.Compare(b.share, a.share) }
@@ -33,10 +35,34 @@ func (r *regionBuilder) findLandmarks() {
 		}
 	}
 
+	var byCountry map[string][]areas.Area
 	for i, list := range r.landmarks {
 		slices.SortStableFunc(list, largestFirst)
 		r.landmarks[i] = slices.Clone(list[:min(len(list), landmarksKept)])
+
+		for k := range r.landmarks[i] {
+			if byCountry == nil {
+				byCountry = areasByCountry()
+			}
+
+			kept := &r.landmarks[i][k]
+			kept.nearby = byCountry[kept.in.String()]
+			if kept.nearby == nil {
+				kept.nearby = byCountry[""]
+			}
+		}
 	}
+}
+
+// areasByCountry returns the areas of each country, and all of them under "". It takes about 1 ms.
+func areasByCountry() map[string][]areas.Area {
+	list, _ := areas.ReadList(strings.NewReader(areasCSV)) // the list is part of the program
+	of := map[string][]areas.Area{}
+	for _, a := range list {
+		of[a.Country] = append(of[a.Country], a)
+	}
+	of[""] = list
+	return of
 }
 
 // Name returns the large cities near most clients of some regions, such as "Tokyo, Seoul, Osaka". It returns "" if the
@@ -52,14 +78,13 @@ func (m *Map) Name(regions ...*steering.Region) string {
 
 	for _, r := range regions {
 		if middle, ok := m.Place(r); ok && len(all) == 0 { // only the nets file locates these clients
-			all = append(all, landmark{at: middle})
+			all = append(all, landmark{at: middle, nearby: areasByCountry()[""]})
 		}
 	}
 
-	list, _ := areas.ReadList(strings.NewReader(areasCSV)) // the list is part of the program
 	var cities []string
 	for i := 0; i < len(all) && len(cities) < citiesInName; i++ {
-		area := nearestArea(list, all[i].at, all[i].in)
+		area := nearestArea(all[i].nearby, all[i].at, all[i].in)
 		cities = util.AppendNew(cities, cmp.Or(area.City, area.Country))
 	}
 	return strings.Join(cities, ", ")
