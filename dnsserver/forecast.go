@@ -11,6 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/internal/shift"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/geo"
@@ -64,6 +65,9 @@ type ForecastMove struct {
 	Regions []string `json:"regions"`
 
 	InAll int `json:"regions_in_all"` // number of regions
+
+	// large cities near most of these clients, such as "Tokyo, Seoul, Osaka"; "": everywhere, or not known
+	Cities string `json:"cities"`
 }
 
 // maxRegions limits the regions listed for a move.
@@ -135,6 +139,9 @@ type Flow struct {
 	// order of colos for these clients, or the number of merged regions
 	Region string `json:"region"`
 
+	// large cities near most of these clients, such as "Tokyo, Seoul, Osaka"; "": merged regions, or not known
+	Cities string `json:"cities"`
+
 	Location    *ExplainedLocation `json:"location"`     // middle of the region; null: not known
 	Now         FlowEnd            `json:"now"`          // where they are sent
 	Before      *FlowEnd           `json:"before"`       // where they were sent; null: not known
@@ -163,6 +170,8 @@ type Moved struct {
 	Counted     bool    // the demand is known, and Names is sorted by it
 	Demand      float64 // like Share, but as a share of the recent steered answers
 	WorstDemand float64 // like Worst, but as a share of the recent steered answers
+
+	Shifts []shift.Shift // where the clients went
 }
 
 // Supposition is the change that a forecast assumes.
@@ -233,6 +242,7 @@ func (s *Server) WhatIf(what Supposition, client netip.Prefix) (*Forecast, error
 	}
 
 	w := s.newComparison(view, &then)
+	w.withCities = true
 	w.byAddress = len(down.singles)+len(drained.singles) > 0
 	if what.Share > 0 { // a partial drain changes no verdict, so only a whole one shows which RRsets it concerns
 		w.whole = then.Verdicts.SupposePlaces(nil, drained.singles)
@@ -322,12 +332,11 @@ func (s *Server) Flows(of FlowsOf) (*Flows, error) {
 		then.Verdicts = of.Before
 	}
 
-	all := &flowSum{comparison: s.newComparison(view, &then), flows: f, at: map[flowKey]int{}, colos: map[string]int{}}
-	for i, colo := range view.Network.Colos() {
-		f.Colos, all.colos[colo.Name] = append(f.Colos, FlowColo{Name: colo.Name}), i
-	}
-	if reach != nil {
-		all.gather(reach)
+	sum := s.newComparison(view, &then).sumFlows(f, reach)
+	for i, region := range sum.regions {
+		if f.Flows[i].weight() > 0 {
+			f.Flows[i].Cities = view.Map.Name(region)
+		}
 	}
 
 	f.limit()
@@ -407,6 +416,7 @@ func (s *Server) Moved(before, after *View, enough func() bool) Moved {
 	slices.SortFunc(movedNames, func(a, b movedName) int {
 		return cmp.Or(cmp.Compare(b.demand, a.demand), cmp.Compare(b.share, a.share), cmp.Compare(a.name, b.name))
 	})
+	m.Shifts = s.Shifts(after, before.Verdicts)
 	m.Worst, m.WorstDemand = min(1, movedNames[0].share), min(1, movedNames[0].demand)
 	for _, h := range movedNames[:min(len(movedNames), maxExamples)] {
 		m.Names = append(m.Names, h.name)
@@ -485,17 +495,21 @@ func (w *comparison) clientGroups(by steering.Traits) []clientGroup {
 	return w.groups.list(w.now.Map, by)
 }
 
-// demandShare returns the share of recent queries that come from a group of clients. It assumes that all clients of a
-// region send equally many queries, whether or not they have a detour.
-func (w *comparison) demandShare(s clientGroup) float64 {
+// regionShare returns the share of all clients that are in a region, with or without a detour.
+func (w *comparison) regionShare(r *steering.Region) float64 {
 	if len(w.regionShares) == 0 {
 		for _, group := range w.clientGroups(0) {
 			w.regionShares[group.client.Region.Plain()] += group.share
 		}
 	}
+	return w.regionShares[r]
+}
 
+// demandShare returns the share of recent queries that come from a group of clients. It assumes that all clients of a
+// region send equally many queries, whether or not they have a detour.
+func (w *comparison) demandShare(s clientGroup) float64 {
 	rate, all := w.now.Verdicts.Demand(s.client.Region)
-	switch regionShare := w.regionShares[s.client.Region.Plain()]; {
+	switch regionShare := w.regionShare(s.client.Region.Plain()); {
 	case all == 0, regionShare == 0 && s.client.Region != s.client.Region.Plain():
 		return 0
 	case regionShare == 0:

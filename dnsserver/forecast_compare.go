@@ -18,6 +18,7 @@ import (
 type comparison struct {
 	now, then    *View
 	byAddress    bool               // treat other addresses in the same colo as a different answer
+	withCities   bool               // moves say where their clients are
 	whole        *steering.Verdicts // the verdicts of then, if its supposed drains were whole; nil: they are
 	groups       *clientGroups
 	pinnedGroups map[groupsKey][]clientGroup
@@ -121,7 +122,7 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 		for key := range keys {
 			client := group.client
 			client.Key = steering.Key(key)
-			for _, t := range w.shifts(reach, client) {
+			for _, t := range w.transits(reach, client) {
 				m := fromTo{t.from.Words, t.to.Words, t.to.drained}
 				if m.from == m.to {
 					continue
@@ -140,7 +141,7 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 	}
 
 	for m, of := range all {
-		list = append(list, ForecastMove{
+		move := ForecastMove{
 			From:        m.from,
 			To:          m.to,
 			Drained:     m.drained,
@@ -148,7 +149,11 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 			ClientShare: of.share,
 			Regions:     of.names(w.now.Network),
 			InAll:       len(of.regions),
-		})
+		}
+		if w.withCities {
+			move.Cities = w.citiesOf(reach, of)
+		}
+		list = append(list, move)
 	}
 	slices.SortFunc(list, func(a, b ForecastMove) int {
 		return cmp.Or(
@@ -179,14 +184,17 @@ func (m *movedClients) add(r *steering.Region, demand, share float64) {
 	}
 }
 
-// names returns the names of the largest regions.
-func (m *movedClients) names(n *steering.Network) []string {
+// largest returns the regions with the most moved clients.
+func (m *movedClients) largest() []*steering.Region {
 	sorted := slices.SortedFunc(maps.Keys(m.regions), func(a, b *steering.Region) int {
 		return cmp.Or(cmp.Compare(m.regions[b], m.regions[a]), slices.Compare(a.Order(), b.Order()))
 	})
+	return sorted[:min(len(sorted), maxRegions)]
+}
 
-	name := func(r *steering.Region) string { return regionName(n, r) }
-	return util.NotNil(util.Map(sorted[:min(len(sorted), maxRegions)], name))
+// names returns the names of the largest regions.
+func (m *movedClients) names(n *steering.Network) []string {
+	return util.NotNil(util.Map(m.largest(), func(r *steering.Region) string { return regionName(n, r) }))
 }
 
 // failingOpen is appended to colos that answer although none of them is healthy.
@@ -282,21 +290,21 @@ func (w *comparison) endOf(v *View, reach *steering.Reach, c *steering.Choice) F
 	return end
 }
 
-// shift is a share of a client's queries, with its destination in each of the two views.
-type shift struct {
+// transit is a share of a client's queries, with its destination in each of the two views.
+type transit struct {
 	from, to FlowEnd
 	share    float64
 }
 
-// shifts pairs the destinations of a client in the two views. As many queries as possible keep their destination. The
+// transits pairs the destinations of a client in the two views. As many queries as possible keep their destination. The
 // others move from the destinations that shrink to those that grow, in proportion.
-func (w *comparison) shifts(reach *steering.Reach, client steering.Client) (list []shift) {
+func (w *comparison) transits(reach *steering.Reach, client steering.Client) (list []transit) {
 	now, then := w.destinations(w.now, reach, client), w.destinations(w.then, reach, client)
 	moving := 1.0
 	for i := range now {
 		if at := slices.IndexFunc(then, func(d endShare) bool { return d.Words == now[i].Words }); at >= 0 {
 			stays := min(now[i].share, then[at].share)
-			list = append(list, shift{now[i].FlowEnd, then[at].FlowEnd, stays})
+			list = append(list, transit{now[i].FlowEnd, then[at].FlowEnd, stays})
 			now[i].share, then[at].share, moving = now[i].share-stays, then[at].share-stays, moving-stays
 		}
 	}
@@ -305,7 +313,7 @@ func (w *comparison) shifts(reach *steering.Reach, client steering.Client) (list
 	for _, from := range now {
 		for _, to := range then {
 			if from.share > rounding && to.share > rounding {
-				list = append(list, shift{from.FlowEnd, to.FlowEnd, from.share * to.share / moving})
+				list = append(list, transit{from.FlowEnd, to.FlowEnd, from.share * to.share / moving})
 			}
 		}
 	}
@@ -319,9 +327,23 @@ const maxChoices = 200_000
 // flowSum adds up flows.
 type flowSum struct {
 	*comparison
-	flows *Flows
-	at    map[flowKey]int
-	colos map[string]int
+	flows   *Flows
+	regions []*steering.Region // of each flow
+	at      map[flowKey]int
+	colos   map[string]int
+	choices int // number of clients that were compared
+}
+
+// sumFlows adds all colos to f, and the flows of an RRset. reach may be nil.
+func (w *comparison) sumFlows(f *Flows, reach *steering.Reach) *flowSum {
+	sum := &flowSum{comparison: w, flows: f, at: map[flowKey]int{}, colos: map[string]int{}}
+	for i, colo := range w.now.Network.Colos() {
+		f.Colos, sum.colos[colo.Name] = append(f.Colos, FlowColo{Name: colo.Name}), i
+	}
+	if reach != nil {
+		sum.gather(reach)
+	}
+	return sum
 }
 
 // flowKey contains the properties that all clients of a flow share.
@@ -352,7 +374,8 @@ func (w *flowSum) gather(reach *steering.Reach) {
 		for key := 0; key < steering.Slices; key += step {
 			client := group.client
 			client.Key = steering.Key(key)
-			for _, t := range w.shifts(reach, client) {
+			w.choices++
+			for _, t := range w.transits(reach, client) {
 				w.add(client, t, share*t.share, demand*t.share)
 			}
 		}
@@ -360,7 +383,7 @@ func (w *flowSum) gather(reach *steering.Reach) {
 }
 
 // add adds clients to their flow. All these clients must get the same answer.
-func (w *flowSum) add(client steering.Client, t shift, share, demand float64) {
+func (w *flowSum) add(client steering.Client, t transit, share, demand float64) {
 	now, before := t.from, FlowEnd{}
 	if w.flows.Compared {
 		before = t.to
@@ -380,7 +403,7 @@ func (w *flowSum) add(client steering.Client, t shift, share, demand float64) {
 		if w.flows.Compared {
 			flow.Before = &before
 		}
-		w.flows.Flows = append(w.flows.Flows, flow)
+		w.flows.Flows, w.regions = append(w.flows.Flows, flow), append(w.regions, key.region)
 	}
 
 	w.flows.Flows[i].ClientShare += share
@@ -451,13 +474,12 @@ func (f *Flows) limit() {
 
 // mergeByRoute merges flows that lead to the same colos.
 func mergeByRoute(flows []Flow) (list []Flow) {
-	type route struct{ now, before string }
 	at, middles, merged := map[route]int{}, []geo.Middle{}, []int{}
 	for i := range flows {
 		flow := &flows[i]
-		r := route{now: flow.Now.Words}
+		r := route{to: flow.Now.Words}
 		if flow.Before != nil {
-			r.before = flow.Before.Words
+			r.from = flow.Before.Words
 		}
 
 		n, known := at[r]

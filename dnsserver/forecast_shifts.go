@@ -1,0 +1,236 @@
+package dnsserver
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"leeward/internal/shift"
+	"leeward/internal/util"
+	"leeward/steering"
+	"leeward/zones"
+)
+
+const (
+	maxShiftChoices = maxChoices / 4 // after so many steering choices, Shifts examines no further names
+	maxShiftMoves   = 4
+)
+
+// Shifts compares the answers of a view with those under earlier verdicts, and says where the clients went. The shift
+// with the most names comes first. Names outside colos are left out if all moved clients have one destination, such as
+// a standby. The work is limited, so the result may lack names that share their choices with few others.
+func (s *Server) Shifts(view *View, before *steering.Verdicts) []shift.Shift {
+	then := *view
+	then.Verdicts = before
+	w := s.newComparison(view, &then)
+	w.gather()
+
+	var list []shift.Shift
+	var names []map[zones.Name]bool // of each shift
+	index, choices := map[string]int{}, 0
+	for _, group := range w.mayShift() {
+		if choices > maxShiftChoices {
+			break
+		}
+
+		reach := group.reach
+		sum := w.sumFlows(&Flows{Compared: true}, reach)
+		choices += sum.choices
+		found, regions := sum.shift(reach)
+		if len(found.Moves) == 0 {
+			continue
+		}
+
+		key := fmt.Sprint(found)
+		at, known := index[key]
+		if !known {
+			for i, m := range found.Moves {
+				found.Moves[i].Cities = w.citiesOf(reach, regions[route{m.From, m.To}])
+			}
+			at, index[key] = len(list), len(list)
+			list, names = append(list, found), append(names, map[zones.Name]bool{})
+		}
+
+		list[at].Lost = util.AppendNew(list[at].Lost, sum.lost(reach)...)
+		for _, set := range group.sets {
+			names[at][set.Owner.Lower()] = true
+		}
+	}
+
+	for at, of := range names {
+		first := slices.MinFunc(slices.Collect(maps.Keys(of)), zones.Name.Compare)
+		list[at].Name, list[at].Names = first.Bare(), len(of)
+	}
+	slices.SortStableFunc(list, func(a, b shift.Shift) int {
+		return cmp.Or(cmp.Compare(b.Names, a.Names), cmp.Compare(b.Moves[0].Share, a.Moves[0].Share))
+	})
+	return list
+}
+
+// alikeSets are RRsets whose clients get the same targets.
+type alikeSets struct {
+	reach *steering.Reach // of one of them
+	key   string          // see choiceKey
+	sets  []*zones.RRset
+}
+
+// mayShift returns the RRsets whose clients may have moved. Those in colos come first, then the largest groups.
+func (w *comparison) mayShift() []alikeSets {
+	groups := map[string]alikeSets{}
+	for reach, sets := range w.sets {
+		mayMove := w.isAffected(reach) || w.now.Verdicts.Sliced()
+		if mayMove && (reach.InColos() || len(reach.Runs()) > 2) {
+			key := w.choiceKey(reach)
+			groups[key] = alikeSets{reach, key, append(groups[key].sets, sets...)}
+		}
+	}
+
+	outside := func(g alikeSets) int {
+		if g.reach.InColos() {
+			return 0
+		}
+		return 1
+	}
+	return slices.SortedFunc(maps.Values(groups), func(a, b alikeSets) int {
+		return cmp.Or(outside(a)-outside(b), len(b.sets)-len(a.sets), strings.Compare(a.key, b.key))
+	})
+}
+
+// choiceKey is equal for RRsets with the same policy, targets and verdicts. Each zone has its own Reach for them, and
+// often its own check.
+func (w *comparison) choiceKey(reach *steering.Reach) string {
+	var key strings.Builder
+	if p := reach.Policy(); p != nil {
+		fmt.Fprintln(&key, strings.Replace(p.Text, "check="+p.Check, "", 1), reach.ManualName())
+	}
+
+	for _, run := range reach.Runs() {
+		now, then := w.now.Verdicts.On(reach, run), w.then.Verdicts.On(reach, run)
+		fmt.Fprintln(&key, reach.NameOf(w.now.Network, run.Colo), run.Uplink, now.State, now.Lossy, then.State)
+	}
+	if other := reach.OtherFamily(); other != nil {
+		key.WriteString("and " + w.choiceKey(other))
+	}
+	return key.String()
+}
+
+// route is the way of a move.
+type route struct{ from, to string }
+
+// shift sums up the flows that have moved, without names and cities. It also returns the clients of each move.
+func (w *flowSum) shift(reach *steering.Reach) (s shift.Shift, clients map[route]*movedClients) {
+	s.Queries = w.flows.MovedDemand > 0
+	shareOf := func(addresses, demand float64) float64 {
+		const steps = 10000 // nodes get the same figures, and reports stay short
+		if s.Queries {
+			return math.Round(steps*demand) / steps
+		}
+		return math.Round(steps*addresses) / steps
+	}
+
+	clients = map[route]*movedClients{}
+	for i, f := range w.flows.Flows {
+		if !differentColos(f.Before.Words, f.Now.Words) {
+			continue
+		}
+
+		r, part := routeOf(*f.Before, f.Now)
+		if clients[r] == nil {
+			clients[r] = &movedClients{regions: map[*steering.Region]float64{}}
+		}
+		clients[r].add(w.regions[i], part*f.DemandShare, part*f.ClientShare)
+	}
+
+	for r, c := range clients {
+		if share := shareOf(c.share, c.demand); share > 0 {
+			s.Moves = append(s.Moves, shift.Move{From: r.from, To: r.to, Share: share})
+		}
+	}
+	slices.SortFunc(s.Moves, func(a, b shift.Move) int {
+		return cmp.Or(cmp.Compare(b.Share, a.Share), strings.Compare(a.From, b.From), strings.Compare(a.To, b.To))
+	})
+	s.Moves = s.Moves[:min(len(s.Moves), maxShiftMoves)]
+
+	s.Gains = []shift.Gain{}
+	for _, c := range w.flows.Colos {
+		g := shift.Gain{Target: c.Name, Before: shareOf(c.Before, c.BeforeDemand), After: shareOf(c.Now, c.NowDemand)}
+		if g.After > g.Before {
+			s.Gains = append(s.Gains, g)
+		}
+	}
+	slices.SortStableFunc(s.Gains, func(a, b shift.Gain) int { return cmp.Compare(b.After-b.Before, a.After-a.Before) })
+
+	if !reach.InColos() && len(s.Gains) < 2 {
+		return shift.Shift{}, nil
+	}
+	return s, clients
+}
+
+// routeOf describes a changed answer without the targets that it keeps: from ams+nrt to ams+lhr is from nrt to lhr.
+// part is the share of its clients that have used the lost targets.
+func routeOf(before, now FlowEnd) (r route, part float64) {
+	onlyIn := func(a, b FlowEnd) []string {
+		list := util.Filter(a.Colos, func(name string) bool { return !slices.Contains(b.Colos, name) })
+		if list != nil {
+			return list
+		}
+		return a.Colos
+	}
+	from, to := onlyIn(before, now), onlyIn(now, before)
+
+	r, part = route{cmp.Or(joinTargets(from), before.Words), cmp.Or(joinTargets(to), now.Words)}, 1
+	if strings.HasSuffix(now.Words, failingOpen) {
+		r.to += " (down)"
+	}
+	if len(from) > 0 {
+		part = float64(len(from)) / float64(len(before.Colos))
+	}
+	return r, part
+}
+
+// joinTargets joins the first of some targets, and counts the others.
+func joinTargets(names []string) string {
+	const most = 3
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], "+"), len(names)-most)
+	}
+	return strings.Join(names, "+")
+}
+
+// lost returns the targets of an RRset that are out of service or have lost clients, and their colos.
+func (w *flowSum) lost(reach *steering.Reach) (list []string) {
+	const rounding = 1e-9
+	n := w.now.Network
+	for _, run := range reach.Runs() {
+		name := reach.NameOf(n, run.Colo)
+		at, hasClients := w.colos[name]
+		shrank := hasClients && w.flows.Colos[at].Now < w.flows.Colos[at].Before-rounding
+		if !shrank && w.now.Verdicts.On(reach, run).Usable() {
+			continue
+		}
+
+		list = util.AppendNew(list, name)
+		if colo := n.ColoName(run.Uplink); colo != "" {
+			list = util.AppendNew(list, colo)
+		}
+	}
+	return list
+}
+
+// citiesOf names the places of some moved clients. It returns "" if clients move wherever they are. If the policy
+// divides regions, as a pin does, only regions count of which most clients have moved.
+func (w *comparison) citiesOf(reach *steering.Reach, m *movedClients) string {
+	const nearlyAll = 0.995
+	divides := reach.ClientTraits() != 0
+	if m.share >= nearlyAll || !reach.Spans() && !divides {
+		return ""
+	}
+
+	regions := util.Filter(m.largest(), func(r *steering.Region) bool {
+		return !divides || 2*m.regions[r] > w.regionShare(r)
+	})
+	return w.now.Map.Name(regions...)
+}
