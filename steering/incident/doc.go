@@ -3,7 +3,7 @@
 //
 // Read the files in the order in which the data flows. Nodes write reports (report.go) on pages (page.go). event.go
 // turns their texts into values, timeline.go sorts them by subject, and outage.go groups the troubles. incident.go,
-// words.go, address.go and cut.go describe the result, and log.go stores it.
+// words.go, address.go, cut.go and shift.go describe the result, and log.go stores it.
 //
 // Each node reports only its own conclusions. Nodes with the same reports show the same incidents, because the order of
 // the reports does not matter. The package has no clock and does no I/O.

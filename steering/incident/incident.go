@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"leeward/internal/shift"
 	"leeward/internal/util"
 )
 
@@ -40,6 +41,8 @@ type Incident struct {
 	Demand           Demand   // like Share and Worst, but as shares of the queries
 	Known            bool     // Names, Total and Share are known
 	Part             bool     // there was not enough time to count all names
+
+	Shifts []shift.Shift // where the clients went; nil: not known, or not worth a line
 
 	Detected time.Duration // from First to Start; 0: not known (also in the next two fields)
 	Agreed   time.Duration // from First until all members had the same verdict
@@ -174,7 +177,7 @@ func newID(r Report) string {
 //
 // The first Agreed report counts. If more things went down within a minute, the last one counts instead. Among the
 // Moved reports, the one with the most affected names counts.
-func (i *Incident) addMeasures(sorted []Report, things map[string]time.Time) {
+func (i *Incident) addMeasures(sorted, shifted []Report, things map[string]time.Time) {
 	agreed := map[string]bool{} // by the thing that went down first
 	for _, r := range sorted {
 		of := func(on string) bool {
@@ -202,7 +205,7 @@ func (i *Incident) addMeasures(sorted []Report, things map[string]time.Time) {
 		case Moved:
 			if !i.Known || cmp.Or(cmp.Compare(r.Total, i.Total), cmp.Compare(r.Share, i.Share)) > 0 {
 				i.Known, i.Total, i.Share, i.Worst, i.Names, i.Part = true, r.Total, r.Share, r.Worst, r.Names, r.Part
-				i.Moved, i.Demand = r.TTL, r.Demand
+				i.Moved, i.Demand, i.Shifts = r.TTL, r.Demand, shiftsOf(r, shifted)
 			}
 		}
 

@@ -38,6 +38,7 @@ func Fold(reports []Report) *Log {
 	slices.SortFunc(all, compareTroubles)
 
 	l.measures = util.Filter(reports, func(r Report) bool { return r.Kind == Agreed || r.Kind == Moved })
+	shifted := util.Filter(reports, func(r Report) bool { return r.Kind == Shifted && r.Shift != nil })
 
 	used := map[string]bool{} // events that belong to an incident
 	again := nextStarts(all)
@@ -51,7 +52,7 @@ func Fold(reports []Report) *Log {
 			used[e.key()] = true
 		}
 
-		i.addMeasures(l.measures, things)
+		i.addMeasures(l.measures, shifted, things)
 		i.addHitNames(o)
 		switch {
 		case i.OnlySeenBy == "":

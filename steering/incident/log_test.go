@@ -378,3 +378,16 @@ func TestMostFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestSecondFailureListsUplinksOnce(t *testing.T) {
+	log := Fold(reports(t, `
+		0 a uplink:ams/northway down
+		1 a upstream:northway failing
+		70 a upstream:northway up
+		70 a uplink:ams/northway up
+		120 a uplink:ams/northway down
+		121 a upstream:northway failing`))
+	if got, want := log.Incidents[0].Cause.Words, "upstream northway is down: ams/northway went down"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

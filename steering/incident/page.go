@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"leeward/internal/shift"
 	"leeward/internal/util"
 )
 
@@ -50,6 +51,8 @@ type pageLine struct {
 	Through string `json:"u,omitempty"`
 	Label   string `json:"a,omitempty"`
 	Heard   int    `json:"h,omitempty"`
+
+	Shift *shift.Shift `json:"e,omitempty"`
 }
 
 // Append appends a report to the page of a node, and shortens long texts. If the page has no room, fits is false.
@@ -68,6 +71,8 @@ func Append(page []byte, r Report) (longer []byte, fits bool) {
 			return append(page[:len(page):len(page)], text.Bytes()...), true
 		case text.Len() <= MaxPage:
 			return page, false
+		case l.Shift != nil:
+			l.Shift = shorter(*l.Shift)
 		case len(l.Names) > 0:
 			l.Names = l.Names[:len(l.Names)-1]
 		case l.Reason != "":
@@ -100,6 +105,7 @@ func newPageLine(r Report) pageLine {
 		Through: clean(r.Through, maxBy),
 		Label:   clean(r.Label, maxName),
 		Heard:   r.Heard,
+		Shift:   r.Shift,
 	}
 
 	if OnAddresses(r.On) {
@@ -190,6 +196,7 @@ func (l *pageLine) report(node string) (Report, bool) {
 		Total:   l.Total,
 		TTL:     time.Duration(l.TTL) * time.Second,
 		Part:    l.Part,
+		Shift:   l.Shift,
 	}
 
 	if l.Lossy {
@@ -217,5 +224,6 @@ func (l *pageLine) report(node string) (Report, bool) {
 	timesFit := r.At.After(earliest) && r.At.Before(latest) && (l.First == 0 || r.At.Sub(r.First).Abs() < year) &&
 		l.Took >= 0 && l.Took <= int64(maxTook/time.Millisecond) && l.TTL >= 0 && l.TTL <= int64(maxTTL/time.Second)
 	numbersFit := l.Share >= 0 && l.Share <= 10000 && l.Worst >= 0 && l.Worst <= 10000 && l.Total >= 0
-	return r, namesFit && textsFit && timesFit && numbersFit
+	shiftFits := l.Shift == nil || isPlausible(l.Shift)
+	return r, namesFit && textsFit && timesFit && numbersFit && shiftFits
 }

@@ -2,16 +2,19 @@ package incident
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"leeward/internal/shift"
 )
 
 // Kind is the type of thing or event that a report describes.
 type Kind string
 
-// Kinds of reports. Agreed and Moved report the effect of a change. All other kinds report the change itself.
+// Kinds of reports. Agreed, Moved and Shifted report the effect of a change. All others report the change itself.
 const (
 	Verdict  Kind = "verdict"  // on an uplink, an upstream, a colo or a service
 	Override Kind = "override" // a drain or its end
@@ -21,6 +24,7 @@ const (
 	Cut      Kind = "cut"    // client networks cannot use an uplink; see cut.go
 	Agreed   Kind = "agreed" // all members have the same verdict
 	Moved    Kind = "moved"  // clients get other answers
+	Shifted  Kind = "shift"  // where some of these clients went; it has the time and subject of that report
 )
 
 // Values of Report.To. Verdicts have the same values as in package steering.
@@ -67,7 +71,7 @@ type Report struct {
 
 	By     string // override: user
 	Issuer string // override: node that accepted the command
-	Number uint64 // override: version; zone: serial; cut: revision
+	Number uint64 // override: version; zone: serial; cut: revision; shifted: position in the list
 	Colo   string // member, node: its colo; address: its uplink
 
 	Through string // address: the upstreams or the hoster that may be the cause, joined by +; "": the server answers
@@ -86,7 +90,8 @@ type Report struct {
 	TTL   time.Duration // moved: how long resolvers keep the old answers
 	Part  bool          // moved: there was not enough time to count all names
 
-	Demand Demand // moved
+	Demand Demand       // moved
+	Shift  *shift.Shift // shifted
 }
 
 // Demand has the shares of the recent steered answers that an incident changed, 0 to 1.
@@ -130,6 +135,7 @@ func compare(a, b Report) int {
 		strings.Compare(strconv.FormatBool(a.Demand.Known), strconv.FormatBool(b.Demand.Known)),
 		cmp.Compare(a.Demand.Share, b.Demand.Share),
 		cmp.Compare(a.Demand.Worst, b.Demand.Worst),
+		strings.Compare(fmt.Sprint(a.Shift), fmt.Sprint(b.Shift)),
 	)
 }
 

@@ -121,7 +121,7 @@ func (o *outage) uplinksAt(upstream, worst string) (names []string) {
 		}
 	}
 	slices.Sort(names)
-	return names
+	return slices.Compact(names) // an uplink has one trouble for each failure
 }
 
 // lossyUplinks returns the names of upstream's lossy uplinks, or nil if any of its uplinks was down. Uplinks that have
