@@ -3,6 +3,8 @@ package api
 import (
 	"strings"
 	"time"
+
+	"leeward/internal/shift"
 )
 
 // Incidents are the outages that all nodes agree on, and events outside them.
@@ -36,6 +38,10 @@ type Incident struct {
 	Events       []IncidentEvent `json:"events"`         // oldest first; at most 100, the first and the last
 
 	Effect *Effect `json:"effect"` // on its names, as they are now; null: it has ended, or concerns no name
+
+	// where the clients went, for at most 3 groups of names; while it is open: where they are now, compared with a
+	// time without failures and drains
+	Shifts []shift.Shift `json:"shifts,omitempty"`
 }
 
 // NotifyTargets lists where a node sends notifications. It has no URLs, because they are secret.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"leeward/dnsserver"
+	"leeward/internal/shift"
 	"leeward/steering"
 )
 
@@ -47,6 +48,9 @@ type Status struct {
 
 	Outside Outside `json:"outside"` // the names that this node asks resolvers for
 	Beacon  *Beacon `json:"beacon"`  // null: no beacon is configured
+
+	// where the clients of open incidents are now, compared with a time without failures and drains; at most 20
+	Shifts []shift.Shift `json:"shifts,omitempty"`
 }
 
 // Hoster is an autonomous system in which many checked addresses outside all colos do not answer.
@@ -325,6 +329,8 @@ type Effect struct {
 	Level string `json:"level"` // from best to worst: ok, maintenance, at-risk, moved, down
 	Text  string `json:"text"`  // the first line, such as "DOWN: www.example.com has no working server"
 	Names int    `json:"names"` // number of names at this level
+
+	Cause string `json:"cause,omitempty"` // at the level moved: the last sentence of text, which says what has failed
 }
 
 // The values of Effect.Level, from best to worst.

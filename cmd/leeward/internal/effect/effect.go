@@ -606,6 +606,9 @@ func (r *Report) sum(list []group) api.Effect {
 		}
 	}
 
+	if e.Level == api.EffectMoved {
+		e.Cause = asSentence(r.causes(worst))
+	}
 	e.Text = r.line(e, worst)
 	return e
 }

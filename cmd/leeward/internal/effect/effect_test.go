@@ -220,22 +220,22 @@ func TestFirstLine(t *testing.T) {
 
 		// Colos and uplinks.
 		{ordered, ams + ";" + iad, "down", "DOWN: www has no working server"},
-		{colos, ams, "moved", "www is up, now on lhr, iad. colo ams does not answer"},
+		{colos, ams, "moved", "www is up, now on lhr, iad. Colo ams does not answer"},
 		{ordered, iad, "at-risk", "www is up, but has no standby: colo iad does not answer"},
 		{ordered, "colo:ams=drained", "maintenance", "www is on iad until 04:00 UTC: new disk"},
 		{"www A 10.4.0.80\nwww A 10.5.0.80\n", "nrt/seacable=timeout", "moved",
-			"www is up, now on nrt. uplink nrt/seacable does not answer"},
+			"www is up, now on nrt. Uplink nrt/seacable does not answer"},
 
 		// Servers in colos.
 		{servers, "10.1.0.81=timeout", "at-risk", "www is up, but has lost a server: 10.1.0.81 does not answer"},
 		{servers, "10.3.0.80=timeout", "moved", "www is up, now on ams. 10.3.0.80 does not answer"},
 		{servers, "10.1.0.80=timeout;10.1.0.81=timeout", "moved",
 			"www is up, now on iad. 10.1.0.80 does not answer, 10.1.0.81 does not answer"},
-		{servers, ams + ";10.1.0.81=timeout", "moved", "www is up, now on iad. colo ams does not answer"},
+		{servers, ams + ";10.1.0.81=timeout", "moved", "www is up, now on iad. Colo ams does not answer"},
 		{servers, "10.1.0.80" + slow + ";10.1.0.81" + slow + ";10.3.0.80" + slow, "at-risk",
 			"www is up, but slow, on ams: 10.1.0.80 is slow, 10.1.0.81 is slow, and 1 more"},
 
-		{colos, "ams/northway" + tooSlow, "moved", "www is up, now on lhr, iad. colo ams is slow"},
+		{colos, "ams/northway" + tooSlow, "moved", "www is up, now on lhr, iad. Colo ams is slow"},
 		{"www A 10.1.0.80\nwww A 10.3.0.80\n", "ams/northway" + tooSlow + ";iad/eastlink" + tooSlow, "down",
 			"DOWN: www has no working server"},
 		{"www A 10.1.0.80\nwww A 10.3.0.80\n", "ams/northway" + slow + ";iad/eastlink" + slow, "at-risk",
@@ -250,7 +250,7 @@ func TestFirstLine(t *testing.T) {
 
 		// Upstreams.
 		{"www A 10.1.0.80\nwww A 10.2.0.80\n", ams + ";" + lhr, "down", "DOWN: www has no working server"},
-		{colos, ams + ";" + lhr, "moved", "www is up, now on iad. upstream northway is down"},
+		{colos, ams + ";" + lhr, "moved", "www is up, now on iad. Upstream northway is down"},
 		{steered("www", "policy=failover; order=iad,ams", "10.1.0.80", "10.3.0.80"), ams + ";" + lhr, "at-risk",
 			"www is up, but has no standby: upstream northway is down"},
 		{colos, "upstream:northway=drained", "maintenance", "www is on iad until 04:00 UTC: new disk"},
@@ -267,7 +267,7 @@ func TestFirstLine(t *testing.T) {
 			"n000 and 399 more names are on the standby (198.51.100.20) until 04:00 UTC: new disk"},
 		{many + colos, aRefuses + ";" + ams, "moved",
 			"n000 and 400 more names are up, but have lost servers. " +
-				"colo ams does not answer, the primary (192.0.2.10) refuses connections"},
+				"Colo ams does not answer, the primary (192.0.2.10) refuses connections"},
 		{two + steered("x", check+"policy=failover; order="+c+","+b, b, c), aRefuses + ";" + c + "=timeout", "moved",
 			"www and 1 more name are up, now on the standby (198.51.100.20). " +
 				"The primary (203.0.113.30) does not answer, the primary (192.0.2.10) refuses connections"},
@@ -278,6 +278,9 @@ func TestFirstLine(t *testing.T) {
 		got := Of(factsOf(t, row.records, strings.Split(row.events, ";")...)).All()
 		if text := strings.ReplaceAll(got.Text, ".example.com", ""); got.Level != row.level || text != row.text {
 			t.Errorf("%s:\n got %s: %s\nwant %s: %s", row.events, got.Level, text, row.level, row.text)
+		}
+		if _, cause, _ := strings.Cut(got.Text, ". "); got.Level == api.EffectMoved && got.Cause != cause {
+			t.Errorf("%s: the cause is %q, want %q", row.events, got.Cause, cause)
 		}
 	}
 }

@@ -167,12 +167,13 @@ func (r *Report) line(e api.Effect, groups []*group) string {
 	case api.EffectAtRisk:
 		return strings.TrimSuffix(text+": "+r.causes(groups), ": ")
 	}
-	return strings.TrimSuffix(text+". "+asSentence(r.causes(groups)), ". ")
+	return strings.TrimSuffix(text+". "+e.Cause, ". ")
 }
 
-// asSentence capitalizes an article at the start of a text. Names, hosts and colos keep their spelling.
+// asSentence capitalizes the first word of a text, unless that is a name, host or address.
 func asSentence(text string) string {
-	if strings.HasPrefix(text, "the ") || strings.HasPrefix(text, "a ") {
+	first, _, _ := strings.Cut(text, " ")
+	if slices.Contains([]string{"the", "a", "upstream", "colo", "uplink", "source"}, first) {
 		return strings.ToUpper(text[:1]) + text[1:]
 	}
 	return text
