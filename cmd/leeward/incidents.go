@@ -181,6 +181,8 @@ func printIncident(out io.Writer, i api.Incident) {
 		t.Row("upstreams", strings.Join(i.Upstreams, ", "))
 	}
 	t.End()
+	output.Shifts(output.NewScreen(out), i.Shifts)
+
 	first := i.Start
 	if i.FirstFailure != nil {
 		first = *i.FirstFailure

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/shift"
 )
 
 // TestIncidentIsReadable prints an incident with a short failure before the outage. The timeline must show both, and the line "failed"
@@ -20,6 +21,9 @@ func TestIncidentIsReadable(t *testing.T) {
 	printIncident(&out, api.Incident{ID: "2026-11-28-ippjc", State: "ended", Title: "uplink ams/northway was down", Cause: api.Cause{Words: "uplink ams/northway was down: timeout"},
 		Start: noon, FirstFailure: &first, End: &end, Failures: 2, Detected: "2.0s", Agreed: "2.4s", Moved: "32.4s", Colos: []string{"ams"}, Upstreams: []string{"northway"},
 		Names: []string{"www.example.com. A", "api.example.com. A"}, NamesTotal: 3, ClientShare: &average, Worst: &api.WorstName{Name: "www.example.com. A", ClientShare: 0.48},
+		Shifts: []shift.Shift{{Name: "www.example.com", Names: 1,
+			Moves: []shift.Move{{From: "ams", To: "lhr", Share: 0.48, Cities: "Berlin, Paris"}},
+			Gains: []shift.Gain{{Target: "lhr", Before: 0.05, After: 0.53}}}},
 		Events: []api.IncidentEvent{event(-92*time.Second, "down", "timeout"), event(-86*time.Second, "up", ""), event(0, "down", "timeout"), event(time.Minute, "up", "")}})
 	want := `
 uplink ams/northway was down
@@ -37,6 +41,11 @@ most affected  www.example.com (A): 48.0 % of IPv4 addresses moved
 moved          32.0 % of IPv4 addresses, on average over 3 record sets: www.example.com (A), api.example.com (A) and 1 more
 colos          ams
 upstreams      northway
+
+WHERE CLIENTS WENT
+www.example.com, in shares of IPv4 addresses:
+  48 % ams → lhr (Berlin, Paris)
+  lhr went from 5.0 % to 53 %
 
 TIME          AFTER   ON                   BECAME  REASON   REPORTED BY
 11:58:28.000  -1m30s  uplink ams/northway  down    timeout  ns1-ams

@@ -28,8 +28,8 @@ func whatIfCommand() *cobra.Command {
 		Short: "Show where clients would go if something were down or drained",
 		Long: `Show where clients would go if something were down or drained, in addition to what is now. Nothing is changed.
 
-PLACE is address:IP, host:NAME, source:NAME, colo:NAME, uplink:COLO/UPSTREAM or upstream:NAME. A region is all clients
-with the same order of colos, named by the first three. IPV4 is a share of all IPv4 addresses, not of your users. DEMAND is a
+PLACE is address:IP, host:NAME, source:NAME, colo:NAME, uplink:COLO/UPSTREAM or upstream:NAME. REGIONS has large
+cities near most of the clients that would move. IPV4 is a share of all IPv4 addresses, not of your users. DEMAND is a
 share of the steered answers in the last minute, which are counted if a colo has a capacity or load.
 
 With --each, it tries the failure of each server, host, source, colo, upstream and hoster, and lists those that would hurt.`,
@@ -195,13 +195,17 @@ func knownAs(n dnsserver.NameHealth) string {
 	return cmp.Or(n.KnownAs, strings.TrimSuffix(n.Name, "."))
 }
 
-// regionsOf names the two largest regions of a move, and counts the others. A region consists of clients with the same order of colos,
-// and is named after the first colos in this order.
+// regionsOf names the cities near most clients of a move. If none are known, it names the two largest regions by the
+// first colos in their order, and counts the others.
 func regionsOf(m dnsserver.ForecastMove) string {
 	const colos = 3
-	if m.InAll == 0 {
+	switch {
+	case m.InAll == 0, m.ClientShare >= 0.9995: // the second is printed as 100 %
 		return "all"
+	case m.Cities != "":
+		return m.Cities
 	}
+
 	var shown []string
 	for _, r := range m.Regions[:min(len(m.Regions), 2)] {
 		words := strings.Fields(r)

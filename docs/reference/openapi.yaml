@@ -940,6 +940,9 @@ components:
     Effect:
       description: Effect is what the clients of some names feel.
       properties:
+        cause:
+          description: 'at the level moved: the last sentence of text, which says what has failed'
+          type: string
         level:
           description: 'from best to worst: ok, maintenance, at-risk, moved, down'
           type: string
@@ -1343,6 +1346,9 @@ components:
             - $ref: '#/components/schemas/FlowEnd'
             - type: "null"
           description: 'where they were sent; null: not known'
+        cities:
+          description: 'large cities near most of these clients, such as "Tokyo, Seoul, Osaka"; "": merged regions, or not known'
+          type: string
         client_share:
           description: share of all IPv4 addresses, not of your users, 0 to 1
           type: number
@@ -1362,6 +1368,7 @@ components:
           type: string
       required:
         - region
+        - cities
         - location
         - now
         - before
@@ -1608,6 +1615,9 @@ components:
     ForecastMove:
       description: ForecastMove describes clients that would be sent elsewhere.
       properties:
+        cities:
+          description: 'large cities near most of these clients, such as "Tokyo, Seoul, Osaka"; "": everywhere, or not known'
+          type: string
         client_share:
           description: share of all IPv4 addresses, not of your users, 0 to 1
           type: number
@@ -1639,6 +1649,7 @@ components:
         - client_share
         - regions
         - regions_in_all
+        - cities
       type: object
     ForecastSingle:
       description: ForecastSingle describes the RRsets that would depend on a single upstream.
@@ -1657,6 +1668,22 @@ components:
         - upstream
         - names
         - examples
+      type: object
+    Gain:
+      description: Gain describes a colo, address or host that got more clients.
+      properties:
+        after:
+          description: its share with the moved clients, 0 to 1
+          type: number
+        before:
+          description: its share before, 0 to 1
+          type: number
+        target:
+          type: string
+      required:
+        - target
+        - before
+        - after
       type: object
     GeoFile:
       description: GeoFile is a file of the client map.
@@ -1899,6 +1926,11 @@ components:
         names_total:
           description: number of these RRsets
           type: integer
+        shifts:
+          description: 'where the clients went, for at most 3 groups of names; while it is open: where they are now, compared with a time without failures and drains'
+          items:
+            $ref: '#/components/schemas/Shift'
+          type: array
         start:
           description: first verdict or drain
           format: date-time
@@ -2371,6 +2403,27 @@ components:
         - type
         - old
         - new
+      type: object
+    Move:
+      description: Move describes the clients that went from one place to another.
+      properties:
+        cities:
+          description: 'near most of these clients, such as "Tokyo, Seoul"; "": everywhere, or not known'
+          type: string
+        from:
+          description: a colo, address or host, or several joined by +, that the answer has lost
+          type: string
+        share:
+          description: 0 to 1
+          type: number
+        to:
+          description: the same, "fallback" or "nothing"; followed by " (down)" if it is not healthy
+          type: string
+      required:
+        - from
+        - to
+        - share
+        - cities
       type: object
     Name:
       description: Name is a steered name with its targets, as this node sees them now.
@@ -3442,6 +3495,35 @@ components:
         - key
         - until
       type: object
+    Shift:
+      description: Shift describes the names whose clients have moved in the same way.
+      properties:
+        gains:
+          description: the largest increase first
+          items:
+            $ref: '#/components/schemas/Gain'
+          type: array
+        moves:
+          description: the largest first, at most 4
+          items:
+            $ref: '#/components/schemas/Move'
+          type: array
+        name:
+          description: the first of these names, without the last dot
+          type: string
+        names:
+          description: number of these names; there may be more, if very many names are affected
+          type: integer
+        queries:
+          description: 'the shares are of recent steered answers; false: of all IPv4 addresses'
+          type: boolean
+      required:
+        - name
+        - names
+        - queries
+        - moves
+        - gains
+      type: object
     SignedZone:
       description: SignedZone is a zone that the node signs.
       properties:
@@ -3840,6 +3922,11 @@ components:
           description: servers, and addresses of checks; above 1000, the worst 100
           items:
             $ref: '#/components/schemas/Service'
+          type: array
+        shifts:
+          description: where the clients of open incidents are now, compared with a time without failures and drains; at most 20
+          items:
+            $ref: '#/components/schemas/Shift'
           type: array
         started:
           description: start of this node
@@ -5317,6 +5404,11 @@ paths:
         - description: address of a resolver, or a client subnet; default 127.0.0.1
           in: query
           name: client
+          schema:
+            type: string
+        - description: address of the resolver that sends a client subnet; default 127.0.0.1
+          in: query
+          name: resolver
           schema:
             type: string
       responses:

@@ -33,10 +33,10 @@ type moveCounter struct {
 	failedAt     time.Time       // time of the last failure, according to the log
 	failureHeard time.Time       // when this node heard of that failure
 
-	countedAt time.Time            // when this node last counted
-	counting  chan incident.Report // gets the result; nil: no count is running
-	result    incident.Report
-	until     time.Time // the result is reported until then
+	countedAt time.Time              // when this node last counted
+	counting  chan []incident.Report // gets the result; nil: no count is running
+	result    []incident.Report      // see reportsOf
+	until     time.Time              // the result is reported until then
 }
 
 // countMoves looks for new failures and drains. When the verdicts have settled, it counts the moved clients and returns the result.
@@ -54,10 +54,10 @@ func (m *moveCounter) countMoves(s *Snapshot, at situation, count func(before, a
 	if m.firstFailure != "" && m.counting == nil {
 		m.countSettled(s, at, count)
 	}
-	if s.At.After(m.until) || at.log.Measured(incident.Moved, m.result.On, m.result.At) {
+	if s.At.After(m.until) || at.log.Measured(incident.Moved, m.result[0].On, m.result[0].At) {
 		return nil
 	}
-	return []candidate{{report: m.result, event: true, own: true}}
+	return util.Map(m.result, func(r incident.Report) candidate { return candidate{report: r, event: true, own: true} })
 }
 
 // remember keeps the view from before verdicts got worse. If verdicts only improve, it drops the old view, because the next outage will
@@ -149,20 +149,37 @@ func (m *moveCounter) countSettled(s *Snapshot, at situation, count func(before,
 		m.firstFailure = ""
 	case !m.countedAt.IsZero() && s.At.Sub(m.countedAt) < countMost, s.At.Sub(m.failureHeard) < settleTime+time.Duration(min(at.rank, 5))*countTurn:
 	default:
-		on, result := m.firstFailure, make(chan incident.Report, 1)
+		on, result := m.firstFailure, make(chan []incident.Report, 1)
 		before, after := m.views(s)
 		if m.firstFailure = ""; before == nil {
 			return
 		}
 
 		m.counting, m.countedAt = result, s.At
-		go func() {
-			moved := count(before, after)
-			result <- incident.Report{At: s.At.Add(at.ahead).UTC().Truncate(time.Millisecond), Kind: incident.Moved, On: on, To: "moved",
-				Share: moved.Share, Worst: moved.Worst, Names: moved.Names, Total: moved.Total, TTL: time.Duration(moved.TTL) * time.Second, Part: !moved.Complete,
-				Demand: incident.Demand{Known: moved.Counted, Share: moved.Demand, Worst: moved.WorstDemand}}
-		}()
+		counted := s.At.Add(at.ahead).UTC().Truncate(time.Millisecond)
+		go func() { result <- reportsOf(count(before, after), on, counted) }()
 	}
+}
+
+// reportsOf returns the reports on a count: one for each of the first shifts, and then one of the kind Moved.
+func reportsOf(moved dnsserver.Moved, on string, at time.Time) (list []incident.Report) {
+	for n, s := range moved.Shifts[:min(len(moved.Shifts), shiftsOfIncident)] {
+		list = append(list, incident.Report{At: at, Kind: incident.Shifted, On: on, Number: uint64(n), Shift: &s})
+	}
+
+	return append(list, incident.Report{
+		At:     at,
+		Kind:   incident.Moved,
+		On:     on,
+		To:     "moved",
+		Share:  moved.Share,
+		Worst:  moved.Worst,
+		Names:  moved.Names,
+		Total:  moved.Total,
+		TTL:    time.Duration(moved.TTL) * time.Second,
+		Part:   !moved.Complete,
+		Demand: incident.Demand{Known: moved.Counted, Share: moved.Demand, Worst: moved.WorstDemand},
+	})
 }
 
 // views returns the views to compare, or nil. Both have the present zones, which may have arrived after the failure. A

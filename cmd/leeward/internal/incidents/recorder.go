@@ -19,6 +19,7 @@ import (
 	"leeward/cmd/leeward/internal/incidents/risks"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
+	"leeward/internal/shift"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/incident"
@@ -36,6 +37,9 @@ type Options struct {
 
 	// Warnings lists future failures, which are notified but not recorded. It may be nil.
 	Warnings func(omit func(steering.TargetID) bool, warn func(key, text, do string))
+
+	// Shifts says where the clients of a view went since some earlier verdicts. It may be nil.
+	Shifts func(view *dnsserver.View, before *steering.Verdicts) []shift.Shift
 
 	Risks    *risks.List // may be nil
 	BadZones func() []BadZone
@@ -61,6 +65,7 @@ type Recorder struct {
 	snapshots chan Snapshot // capacity 1: contains the newest snapshot
 	latest    atomic.Pointer[Snapshot]
 	agreement agreementMeter
+	shifts    shiftCache
 	refused   atomic.Uint64 // reports that the cluster did not accept
 
 	watching sync.Mutex
@@ -216,12 +221,13 @@ func (r *Recorder) notify() {
 	}
 }
 
-// withEffects sets the present effect of the open incidents in a list, and returns the list.
+// withEffects sets the present effect and shifts of the open incidents in a list, and returns the list.
 func (r *Recorder) withEffects(list []api.Incident) []api.Incident {
 	report := sync.OnceValue(r.opts.Effects)
 	for at, i := range list {
 		if i.State == "open" && r.opts.Effects != nil {
 			list[at].Effect = effectOf(i, report())
+			list[at].Shifts = r.shiftsOf(shiftsOfIncident, i)
 		}
 	}
 	return list
@@ -394,6 +400,8 @@ func shown(i *incident.Incident) api.Incident {
 		Detected: sinceFailure(i.Detected), Agreed: sinceFailure(i.Agreed), Moved: sinceFailure(i.Moved), Updated: i.Updated, Events: events(i.Events)}
 	if i.Open {
 		a.State = "open"
+	} else {
+		a.Shifts = i.Shifts
 	}
 	if i.Known {
 		a.ClientShare, a.Worst = &i.Share, worstName(i)

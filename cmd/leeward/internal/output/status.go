@@ -46,6 +46,7 @@ func (show StatusParts) Print(out *Screen, s api.Status) {
 	}
 	printVoters(out, s.Dynamic)
 	printIncidentsOpen(out, s.Incidents)
+	show.printShifts(out, s.Shifts)
 	printOverrides(out, util.Filter(s.Overrides, api.Override.Whole), s.Time)
 	printDegrees(out, util.Filter(s.Overrides, func(o api.Override) bool { return !o.Whole() }), s.Time)
 	show.printLeft(out, s.Left)

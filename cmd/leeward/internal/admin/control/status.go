@@ -36,6 +36,7 @@ func (c *Control) Status() api.Status {
 	st.Effect, st.Names = effects.All(), withLevels(c.Server.Names("", api.ListedFirst), effects)
 	st.ConfigOutdated = brief.ConfigOutdated
 	st.Outside = c.Zones.Hosts.Status()
+	st.Shifts = c.Incidents.Shifts()
 	st.Hosters = hosters(c.Server.View())
 	st.Left = c.left(c.Server.View())
 	st.Beacon = c.systems.describe(c.Server.View(), current.Config.Beacon, &c.manual)

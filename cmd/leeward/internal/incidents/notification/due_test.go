@@ -18,6 +18,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/messenger"
+	"leeward/internal/shift"
 )
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
@@ -622,4 +623,20 @@ func TestWarningIsResolved(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The message of an open incident says where the clients went, in at most two lines. That of its end does not.
+func TestTextOfShifts(t *testing.T) {
+	s := shift.Shift{Name: "www.example.com", Names: 3,
+		Moves: []shift.Move{{From: "iad", To: "sjc", Share: 0.39, Cities: "Chicago, Dallas"}, {From: "lhr", To: "ams"}},
+		Gains: []shift.Gain{{Target: "sjc", Before: 0.007, After: 0.397}, {Target: "ams"}}}
+	const line = "www.example.com and 2 more names: 39 % iad → sjc (Chicago, Dallas) and 1 more; " +
+		"sjc went from 0.7 % to 40 % of IPv4 addresses"
+
+	for end, want := range map[*time.Time]int{nil: 2, {}: 0} {
+		m := Message{Incident: api.Incident{End: end, Shifts: []shift.Shift{s, s, s}}}
+		if text := strings.Join(m.details(), "\n"); strings.Count(text, line+"\n") != want {
+			t.Errorf("want %d lines on shifts in:\n%s", want, text)
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/shift"
 	"leeward/internal/util"
 	"leeward/steering/incident"
 )
@@ -174,6 +175,9 @@ func (m *Message) ending() string {
 	return "Resolved: " + m.Incident.Title
 }
 
+// mostShifts limits the lines that say where clients went. A message must fit the screen of a phone.
+const mostShifts = 2
+
 // details returns the lines after the headline, as plain text.
 func (m *Message) details() (lines []string) {
 	i := m.Incident
@@ -210,6 +214,9 @@ func (m *Message) details() (lines []string) {
 	}
 	if affected := m.affected(); affected != "" {
 		lines = append(lines, affected)
+	}
+	if i.End == nil {
+		lines = append(lines, util.Map(i.Shifts[:min(len(i.Shifts), mostShifts)], shift.Shift.Brief)...)
 	}
 
 	when := "Since " + i.Start.UTC().Format("2006-01-02 15:04:05 UTC")

@@ -471,6 +471,7 @@ func (d *Daemon) connectAdmin() {
 		Risks:     d.risks,
 		BadZones:  zoneOrders.Bad,
 		Moved:     d.server.Moved,
+		Shifts:    d.server.Shifts,
 		Agreed:    func(took time.Duration) { d.metrics.Agreed(took) },
 		Logger:    d.log,
 	})

@@ -1,0 +1,92 @@
+package incidents
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"leeward/cmd/leeward/internal/effect"
+	"leeward/dnsserver"
+	"leeward/internal/shift"
+	"leeward/internal/util"
+	"leeward/steering"
+	"leeward/steering/incident"
+)
+
+func namesOf(list []shift.Shift) string {
+	return strings.Join(util.Map(list, func(s shift.Shift) string { return s.Name }), " ")
+}
+
+// An open incident has the present shifts in which it has a part, even if nobody has counted. An ended one has those
+// that were counted.
+func TestShiftsOfIncidents(t *testing.T) {
+	s := snapshot(t, nil, "lhr/northway")
+	verdict := func(on, to string) incident.Report {
+		return incident.Report{At: s.At, Kind: incident.Verdict, On: on, To: to}
+	}
+	drain := func(on, colo string) incident.Report {
+		return incident.Report{At: s.At, Kind: incident.Override, On: on, To: incident.Drained, Colo: colo}
+	}
+	down, up := verdict("uplink:lhr/northway", "down"), verdict("uplink:lhr/northway", "up")
+	up.At = up.At.Add(time.Minute)
+	counted := reportsOf(dnsserver.Moved{Total: 1, Shifts: []shift.Shift{{Name: "counted"}}}, down.On, s.At)
+
+	present := []shift.Shift{{Name: "www", Lost: []string{"lhr"}}, {Name: "pool", Lost: []string{"203.0.113.1"}}}
+
+	type reports = []incident.Report
+	for _, row := range []struct {
+		what             string
+		reports          reports
+		incident, status string
+		searches         int
+	}{
+		{"a failure", reports{down}, "www", "www", 1},
+		{"a counted failure", append(reports{down}, counted...), "www", "www", 1},
+		{"its end", append(reports{down, up}, counted...), "counted", "", 0},
+		{"another colo", reports{verdict("uplink:ams/eastlink", "down")}, "", "", 1},
+		{"an address", reports{verdict("address:203.0.113.1", "down")}, "pool", "pool", 1},
+		{"a partial drain", reports{drain("partial:colo:lhr", "lhr")}, "www", "www", 1},
+		{"a drain that did not begin", reports{drain("skipped:colo:lhr", "lhr")}, "", "", 0},
+		{"a zone", reports{{At: s.At, Kind: incident.Zone, On: "zone:lhr", To: incident.Refused}}, "", "", 0},
+	} {
+		searches := 0
+		r := New(Options{
+			Effects: func() *effect.Report { return effect.Of(effect.Facts{}) },
+			Shifts: func(*dnsserver.View, *steering.Verdicts) []shift.Shift {
+				searches++
+				return present
+			},
+		})
+		r.latest.Store(s)
+		r.log.Store(incident.Fold(row.reports))
+
+		ofIncident, ofStatus := namesOf(r.Newest().Incidents[0].Shifts), namesOf(r.Shifts())
+		if ofIncident != row.incident || ofStatus != row.status || searches != row.searches {
+			t.Errorf("%s: incident %q, status %q, %d searches", row.what, ofIncident, ofStatus, searches)
+		}
+	}
+}
+
+// Shifts are searched again at once after a second failure, and otherwise only when they are old.
+func TestShiftCache(t *testing.T) {
+	first := snapshot(t, nil, "lhr/northway")
+	same, second := *first.View, *first.View
+	second.Verdicts = first.View.Verdicts.Suppose([]steering.UplinkIndex{3}, nil)
+
+	var c shiftCache
+	for n, row := range []struct {
+		view     *dnsserver.View
+		after    time.Duration
+		searches bool
+	}{{first.View, 0, true}, {&same, time.Second, false}, {&second, time.Second, true}, {&second, time.Minute, true}} {
+		searched := false
+		c.get(&Snapshot{At: first.At.Add(row.after), View: row.view},
+			func(*dnsserver.View, *steering.Verdicts) []shift.Shift {
+				searched = true
+				return nil
+			})
+		if searched != row.searches {
+			t.Errorf("row %d: searched: %t", n, searched)
+		}
+	}
+}

@@ -1,0 +1,21 @@
+package main
+
+import (
+	"testing"
+
+	"leeward/dnsserver"
+)
+
+// A move is named by its cities. Nodes of earlier releases send none.
+func TestRegionsOf(t *testing.T) {
+	orders := []string{"iad sjc lhr ams"}
+	for want, m := range map[string]dnsserver.ForecastMove{
+		"Chicago, Dallas": {ClientShare: 0.4, InAll: 1, Regions: orders, Cities: "Chicago, Dallas"},
+		"iad sjc lhr":     {ClientShare: 0.4, InAll: 1, Regions: orders},
+		"all":             {ClientShare: 1, InAll: 1, Regions: orders},
+	} {
+		if got := regionsOf(m); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
