@@ -85,7 +85,7 @@ func TestDefaults(t *testing.T) {
 		State:      State{Directory: "/var/lib/leeward"},
 		Log:        Log{Level: slog.LevelInfo, Format: "text", Queries: LogQueries{Most: 10, Client: "scope"}},
 		Dnstap:     Dnstap{Queries: true, Responses: true, Sample: 1, Identity: "ns1", Version: "leeward 1.2.3", Buffer: 8 << 20},
-		StatusPage: StatusPage{Title: "Status", Upstreams: true, Colos: true},
+		StatusPage: StatusPage{Title: "Status", Colos: true},
 		Process:    Process{Grace: 2 * time.Second, User: "leeward", Hooks: Hooks{Timeout: 10 * time.Second}},
 	}
 	if !reflect.DeepEqual(c, want) {

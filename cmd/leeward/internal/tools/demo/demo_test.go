@@ -162,6 +162,7 @@ func TestDemo(t *testing.T) {
 	}
 	d.awaitIncidents(t, "open: upstream northway is down: ams, iad, lhr")
 	awaitStatusPage(t, `Website</span> <span class="state disturbed">available<`)
+	awaitStatusPage(t, "One of our upstream providers is down")
 	if effect := d.incidents(t, d.nodes[0]).Incidents[0].Effect; effect == nil || effect.Level != api.EffectMoved {
 		t.Errorf("not every name survives: %v", effect)
 	}
