@@ -9,6 +9,7 @@ import { incidentsCard } from './incidents.js'
 import { coloLink, linked, upstreamLink } from './links.js'
 import { nodeTable } from './nodes.js'
 import { href, link } from './route.js'
+import { gainsCard } from './shifts.js'
 import { when } from './times.js'
 import { card, facts, figures, joined, notice, pager, paging, table, tones, verdict } from './ui.js'
 import { filtered, filters, verdictColumns, verdictOf, vote, votesColumn } from './votes.js'
@@ -93,6 +94,7 @@ export function coloPage({ item }) {
       `${Math.abs(lat)}° ${lat < 0 ? 'S' : 'N'}, ${Math.abs(lon)}° ${lon < 0 ? 'W' : 'E'}`,
     actions: drainOrEnd(`colo:${colo.name}`, 'main'),
     body: [
+      gainsCard(world.status.shifts, item),
       colo.demand && demandFigures(colo.demand),
       cutsCard({ colo: item }),
       overtakesCard({ colo: item }),

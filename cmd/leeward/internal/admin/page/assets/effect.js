@@ -17,6 +17,12 @@ export const rank = effect => Object.keys(levels).indexOf(effect?.level)
 
 export const levelBadge = level => badge(levels[level].tone, `${levels[level].sign} ${levels[level].words}`)
 
+// headline returns the line of an effect. With colos, it begins with the cause, which the operator needs first.
+export function headline({ text, cause }) {
+  if (!cause || !world.status.colos.length) return text
+  return `${cause}. ${text.slice(0, -`. ${cause}`.length)}`
+}
+
 // troubleTone returns the tone for something that fails: red only while a name is down.
 export const troubleTone = () => (world.status.effect.level === 'down' ? 'bad' : 'warn')
 

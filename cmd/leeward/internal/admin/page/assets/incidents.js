@@ -2,10 +2,11 @@
 
 import { h } from './dom.js'
 import { drainOrEnd } from './drain.js'
-import { effectOf, levelBadge, levels } from './effect.js'
+import { effectOf, headline, levelBadge, levels } from './effect.js'
 import { clients, count, duration, isPart, label, measure, withoutDot } from './format.js'
 import { coloLink, linked, nameLinks, nodeLink, placeLink, upstreamLink } from './links.js'
 import { href, link, queryOf } from './route.js'
+import { shiftsCard } from './shifts.js'
 import { time } from './times.js'
 import { badge, below, card, columns, facts, figures, joined, loaded, pager, paging, table, tabs, tones } from './ui.js'
 import { load, world } from './world.js'
@@ -63,13 +64,14 @@ export function incidentPage({ item }) {
   const others = effect?.level === 'down' ? alsoOpen(i) : []
   const list = (names, linkOf) => names?.length > 0 && joined(names.map(linkOf))
   return {
-    title: effect?.text ?? i.title,
+    title: effect ? headline(effect) : i.title,
     tone: effect && levels[effect.level].tone,
     badges: stateBadge(i),
     body: [
       card('Cause', h('p', null, linked(i.cause.words || `${i.cause.kind} ${i.cause.name}`)),
         others.map(other => h('p', null, 'Also: ', link('incidents', other.id, other.title)))),
       card('What to do', whatToDo(i, effect, others)),
+      shiftsCard(i.shifts),
       figures([
         { name: i.end ? 'Lasted' : 'Open for', value: lasted(i), note: i.failures > 1 && count(i.failures, 'failure') },
         i.detected_after && { name: 'Detected', value: i.detected_after, note: 'after the first failed probe' },

@@ -21,7 +21,6 @@ let refusal = '' // why the node refuses the caller
 function draw() {
   const focused = /** @type {HTMLElement} */ (document.activeElement)
   drawSession()
-  document.body.classList.toggle('calm', world.status?.effect.level !== 'down')
   if (!document.hidden) { // a tab in the background asks for nothing, but its title shows trouble
     drawMenu()
     drawPage()

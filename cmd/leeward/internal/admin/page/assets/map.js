@@ -98,7 +98,8 @@ function flowLayer(canvas, flows, compare) {
     const width = Math.max(0.7, Math.sqrt(flow[key]) * canvas.width * 0.012)
     const moved = compare && isMoved(flow)
     const earlier = moved ? `${destination(flow.before.words)} before, ` : ''
-    const title = `${percent(flow[key])} of ${whole}: ${earlier}${destination(flow.now.words)} now`
+    const near = flow.cities && ` near ${flow.cities}`
+    const title = `${percent(flow[key])} of ${whole}${near}: ${earlier}${destination(flow.now.words)} now`
     const arcs = (end, kind) => end.colos.filter(c => canvas.points.has(c))
       .flatMap(colo => lines(from, canvas.points.get(colo), canvas.width))
       .map(line => s('path', { class: `flow flow-${kind}`, d: arc(line, canvas.height),
@@ -188,14 +189,14 @@ const measureOf = flows => measure(flows.some(f => f.demand_share > 0))
 function flowsInWords(flows, before, compare) {
   const { key, whole } = measureOf(flows.flows)
   const name = flows.name.replace(/\. (\w+)$/, ' ($1)') || 'a name with addresses in every colo'
-  const earlier = before &&
+  const earlier = () => // an element can be in only one place
     [`before the ${before.incident ? 'incident' : 'last change'} (until `, time(before.at), ')']
   const words = compare
-    ? [`For ${name}, ${clients(flows[`moved_${key}`], whole)} are sent to other colos than `, earlier, '.']
+    ? [`For ${name}, ${clients(flows[`moved_${key}`], whole)} are sent to other colos than `, earlier(), '.']
     : `The lines show the clients of ${name}.`
 
   const tables = () => [
-    before && h('p', { class: 'below' }, '"Before" means ', earlier, '.'),
+    before && h('p', { class: 'below' }, '"Before" means ', earlier(), '.'),
     table({
       caption: 'Clients by colo',
       items: flows.colos.filter(c => c[`now_${key}`] || c[`before_${key}`]),
@@ -209,9 +210,9 @@ function flowsInWords(flows, before, compare) {
     table({
       caption: 'Clients by region',
       items: flows.flows.slice(0, 100),
-      key: f => f.region,
+      key: f => `${f.region} ${f.now.words} ${f.before?.words}`,
       columns: [
-        { head: 'Region, by its order of colos', cell: f => f.region },
+        { head: 'Region', cell: f => f.cities || f.region },
         { head: `Share of ${whole}`, class: 'number', cell: f => percent(f[key]) },
         { head: 'Now', cell: f =>
           h('span', { class: compare && isMoved(f) && 'warning' }, destination(f.now.words)) },

@@ -111,6 +111,8 @@ const verdicts = { well: 'up', degraded: 'at-risk', 'no-data': 'unknown' }
 
 const verdictOf = state => verdicts[state] ?? state
 
+export const targetBadge = t => verdict(t.stale ? shownVerdict({ verdict: t.stale, stale: true }) : verdictOf(t.state))
+
 const maxInOrder = 10 // of more targets, those in trouble come first
 
 const isWell = target => Number(target.state === 'well')
@@ -118,7 +120,7 @@ const isWell = target => Number(target.state === 'well')
 function targetTable({ targets }, { words, history }) {
   const series = t => history?.targets.get(t.target)
   const state = t => [
-    verdict(t.stale ? shownVerdict({ verdict: t.stale, stale: true }) : verdictOf(t.state)),
+    targetBadge(t),
     t.serving && [' ', badge('info', 'serving')],
     t.stale && t.stale !== 'up' && below('stale'),
     t.state === 'drained' && below(`measured ${verdictOf(t.measured)}`),

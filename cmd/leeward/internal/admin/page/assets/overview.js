@@ -12,6 +12,7 @@ import { linked } from './links.js'
 import { mapCard } from './map.js'
 import { nameTable } from './names.js'
 import { href } from './route.js'
+import { shiftsCard } from './shifts.js'
 import { firstSteps, otherFindings } from './summary.js'
 import { timed } from './times.js'
 import { badge, below, card, figures } from './ui.js'
@@ -27,7 +28,8 @@ export function overviewPage() {
   const { names, colos, overrides } = world.status
   const findings = otherFindings()
   const hurts = findings.some(f => f.level !== 'note')
-  const problems = [adviceCard(firstSteps()), hurts && findingsCard('Problems', findings)]
+  const problems = [adviceCard(firstSteps()), shiftsCard(world.status.shifts),
+    hurts && findingsCard('Problems', findings)]
   if (!world.scene.zones) return { title: 'Overview', body: [welcome(), problems] }
 
   const all = names.total > maxNames && h('a', { href: href('names') }, `All ${number(names.total)} names`)
@@ -96,7 +98,7 @@ function keyFigures() {
     figure('Names', names.total, names.total ? 'all up' : 'none is steered',
       [effect.level === 'ok' ? 0 : effect.names, worst.words, worst.tone], [names.unknown, 'unknown']),
     figure('Zones', world.scene.zones, 'no errors', [world.scene.bad_zones, 'with errors', 'warn']),
-    operator && colos.length > 0 && figure('Colos', colos.length, 'all up', [inState('down'), 'down', trouble],
+    operator && colos.length > 0 && figure('Colos', colos.length, 'all up', [inState('down'), 'down', 'bad'],
       [inState('at-risk'), 'at risk', 'warn'], [inState('drained'), 'drained', 'drained'],
       [inState('unknown'), 'unknown'], [inState('stale'), 'stale']),
     operator && !colos.length && checks.total > 0 && figure('Checks', checks.total, 'all up',

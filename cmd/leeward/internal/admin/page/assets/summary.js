@@ -2,7 +2,7 @@
 // read every change aloud.
 
 import { h, patch, $ } from './dom.js'
-import { levels, rank } from './effect.js'
+import { headline, levels, rank } from './effect.js'
 import { count } from './format.js'
 import { movedClients } from './incidents.js'
 import { linked } from './links.js'
@@ -67,8 +67,8 @@ function summarize() {
   const isTroubled = problems.length > 0 || incidents.length > 0 || world.scene.bad_zones > 0
   return {
     look: effect.level === 'ok' && isTroubled ? warning : levels[effect.level],
-    text: effect.text,
-    line: timed(effect.text),
+    text: headline(effect),
+    line: timed(headline(effect)),
     trouble: effect.level === 'ok' && (problems[0]?.text ?? incidents[0]?.title),
     causes: incidents.length > 0 ? incidentLines() : [findingLine(problems.length)],
   }

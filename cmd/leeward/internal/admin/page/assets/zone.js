@@ -7,6 +7,7 @@ import { openDialog } from './dialog.js'
 import { dnssecCard } from './dnssec.js'
 import { count, number, withoutDot } from './format.js'
 import { historyCard } from './history.js'
+import { targetBadge } from './name.js'
 import { nameBadge } from './names.js'
 import { openPolicy } from './policy.js'
 import { addressOf, ascii, dotted, plainText, relative, ttlText } from './rdata.js'
@@ -144,13 +145,26 @@ function recordTable(zone, rrsets) {
 }
 
 // healthOf returns the badge of a record's own address, or else that of its name.
-function healthOf({ data }, { health, level, healthy_colos: good, unhealthy_colos: bad, lossy_colos: lossy }) {
+function healthOf(record, name) {
+  const listsColos = !name.by_address && !name.by_host
+  if (listsColos && name.level !== 'ok' && addressOf(record.data)) return healthInColo(record, name)
+
+  const { data } = record
+  const { health, level, healthy_colos: good, unhealthy_colos: bad, lossy_colos: lossy } = name
   const isIn = list => list.some(target => addressOf(target) === data)
   if (!isIn(bad)) return nameBadge({ health, level: isIn(good) ? 'ok' : level })
   if (isIn(lossy)) return badge('warn', '▲ at risk')
   const isDrained = world.status.overrides
     .some(o => (o.degrees?.moved ?? 100) === 100 && addressOf(o.target.replace('address:', '')) === data)
   return isDrained ? badge('drained', '◆ drained') : badge(level === 'down' ? 'bad' : 'warn', '✕ out of service')
+}
+
+// healthInColo returns the badge of the target that has a record's address. The list of names has only whole colos.
+function healthInColo({ data }, { name }) {
+  const targets = load(`v1/names/${encodeURIComponent(withoutDot(name))}`, { rest: 5000 })?.data?.targets ?? []
+  const own = targets.filter(t => t.addresses?.some(address => addressOf(address) === addressOf(data)))
+  const target = own.find(t => t.state !== 'well') ?? own[0]
+  return target && targetBadge(target)
 }
 
 function content(record) {

@@ -68,8 +68,12 @@ async function failure({ page }) {
   await soon(page, () => ['.colo-at-risk[data-key=ams]', '.colo-down[data-key=lhr]', '.upstream-failing text',
     '.flow-moved', '.flow-before'].every(selector => document.querySelector(`#map ${selector}`)))
   await labelsAreApart(page)
+  await has(page, '[aria-label="Where clients went"]', /sjc went from [\d.]+ % to \d+ %.*iad → sjc \(\w/)
+  const colour = state => page.locator(`#map .colo-${state} text`).first().evaluate(e => getComputedStyle(e).fill)
+  assert.notEqual(await colour('down'), await colour('at-risk'))
   await axe(page, 'overview')
   await shot(page, 'failing')
+  await whereClientsWent(page)
 
   await page.locator('#top').getByRole('link', { name: 'ams', exact: true }).first().click()
   await has(page, '.page-head', /ams.*at risk.*1 of 2 uplinks up/)
@@ -87,6 +91,29 @@ async function failure({ page }) {
   await go(page, '#/', 'Overview')
   await has(page, '#flows', 'The lines show')
   await lacks(page, '#map :is(.flow-moved, .flow-before, .colo-at-risk)')
+}
+
+// The tables of the map, the colo that got the clients, and the records show the outage, too.
+async function whereClientsWent(page) {
+  const tables = page.getByText('Clients by colo and by region')
+  await tables.click()
+  await has(page, '[aria-label="Clients by region"] tbody th', 'Tokyo')
+  await has(page, '#flows time')
+  await tables.click()
+
+  const line = await page.evaluate(async () => {
+    const { headline } = await import(`${location.origin}/page/effect.js`)
+    return headline({ text: 'www is up, now on sjc. Colo iad is down', cause: 'Colo iad is down' })
+  })
+  assert.equal(line, 'Colo iad is down. www is up, now on sjc')
+
+  await go(page, '#/colos/sjc', 'sjc')
+  await has(page, '[aria-label="Clients from other colos"]', /sjc went from.*iad → sjc/)
+
+  await go(page, '#/zones/example.com', 'example.com')
+  await has(page, 'tr[data-key^=www][data-key$=" 127.1.1.1"] .badge', 'down')
+  await has(page, 'tr[data-key^=www][data-key$=" 127.1.2.1"] .badge', 'up')
+  await go(page, '#/', 'Overview')
 }
 
 async function labelsAreApart(page) {
@@ -120,6 +147,7 @@ async function incident({ page }) {
   const address = await page.getByRole('link', { name: 'northway' }).last().getAttribute('href')
   await go(page, address.replace('/incidents/', ''), 'northway')
   await has(page, 'main', /ended.*First failed probe.*Timeline.*up → down.*down → up/)
+  await has(page, '[aria-label="Where clients went"]', ' → ')
   await axe(page, 'incident')
   await isText(page)
 

@@ -137,7 +137,7 @@ export async function failures() {
   await has(page, '.tall .bar i.bad')
   await has(page, '[aria-label="Probe time in the last 60 minutes"]')
   const colour = element => element.first().evaluate(e => getComputedStyle(e).color)
-  assert.equal(await colour(page.locator('.badge', { hasText: '✕ down' })), await colour(top.locator('.line')))
+  assert.notEqual(await colour(page.locator('.badge', { hasText: '✕ down' })), await colour(top.locator('.line')))
   await picture('hour')
 }
 
