@@ -60,8 +60,8 @@ func (m *moveCounter) countMoves(s *Snapshot, at situation, count func(before, a
 	return util.Map(m.result, func(r incident.Report) candidate { return candidate{report: r, event: true, own: true} })
 }
 
-// remember keeps the view from before verdicts got worse. If verdicts only improve, it drops the old view, because the next outage will
-// be compared with the present one.
+// remember keeps the view from before verdicts got worse. If something recovers and nothing gets worse, it drops the
+// old view, because the next outage will be compared with the present one.
 func (m *moveCounter) remember(s *Snapshot) {
 	if m.last == nil || m.last.Network != s.View.Network {
 		m.beganAt = s.At
@@ -77,7 +77,7 @@ func (m *moveCounter) remember(s *Snapshot) {
 				m.before, m.beforeAt = m.last, s.At
 			}
 			m.after = s.View
-		case m.firstFailure == "":
+		case m.firstFailure == "" && anyRecovered(m.last.Verdicts, v):
 			m.before = nil
 		}
 		m.digest, m.changedAt = digest, s.At
@@ -103,6 +103,16 @@ func anyGotWorse(before, after *steering.Verdicts) bool {
 		}
 	}
 	return servicesWorse(before, after)
+}
+
+// anyRecovered reports whether an uplink is up again, or the verdict on a service got better.
+func anyRecovered(before, after *steering.Verdicts) bool {
+	for u := range after.Uplinks {
+		if before.Uplinks[u].State > steering.Up && after.Uplinks[u].State <= steering.Up {
+			return true
+		}
+	}
+	return servicesWorse(after, before)
 }
 
 // servicesWorse reports whether the verdict on any service got worse. The digest does not show this.

@@ -129,3 +129,19 @@ func TestMovedIsCounted(t *testing.T) {
 		}
 	}
 }
+
+// An uplink that is down may keep its clients for a while, as at risk. That is no recovery.
+func TestMovedFromBeforeTheFirstFailure(t *testing.T) {
+	both := []string{"nrt/transpac", "lhr/northway"}
+	well, held := snapshot(t, nil), snapshot(t, nil, both...)
+	held.View.Verdicts.Uplinks[2].State = steering.AtRisk
+
+	var m moveCounter
+	for _, s := range []*Snapshot{well, snapshot(t, nil, both...), held, snapshot(t, nil, both...)} {
+		m.digest = steering.Digest{} // the digest of held was computed before its change
+		m.remember(s)
+	}
+	if m.before != well.View {
+		t.Error("clients are counted from after the first failure")
+	}
+}
