@@ -50,9 +50,17 @@ func (s Shift) Whole() string {
 	return "IPv4 addresses"
 }
 
-// Brief describes the largest move and the largest gain in one line.
+// Brief describes the two largest moves and the largest gain in one line. Only the first move has its cities.
 func (s Shift) Brief() string {
-	line := s.Subject() + ": " + util.FirstFew(util.Map(s.Moves, Move.String), 1, " and ")
+	var moves []string
+	for i, m := range s.Moves {
+		if i > 0 {
+			m.Cities = ""
+		}
+		moves = append(moves, m.String())
+	}
+
+	line := s.Subject() + ": " + util.FirstFew(moves, 2, " and ")
 	if len(s.Gains) > 0 {
 		line += "; " + s.Gains[0].String() + " of " + s.Whole()
 	}
