@@ -20,7 +20,7 @@ const (
 	width       = 1800 // units of the map for 360 degrees
 	north       = 80.  // latitudes at the edges
 	south       = -57.
-	tolerance   = 0.9 // greatest distance between a line and the real coast, in units
+	tolerance   = 1.5 // greatest distance between a line and the real coast, in units
 	smallIsland = 9   // islands with a smaller area, in square units, are left out
 )
 
