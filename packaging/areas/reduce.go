@@ -12,12 +12,9 @@ import (
 )
 
 // joinKm is the distance up to which a network takes the area of its larger neighbours, if both are in one country.
-// That hardly changes its nearest colo, and it saves a third of the tree.
+// That hardly changes its nearest colo, and it saves a third of the tree. A distant network keeps its area, however
+// small it is, because it may have the resolvers of millions.
 const joinKm = 500
-
-// A prefix of IPv6 of this length has one area for each country. The database scatters the smaller ones of large
-// providers over whole countries, which would more than double the tree.
-const oneAreaFrom = 40
 
 // nowhere has the addresses that say nothing about a place, whatever a database claims (RFC 6890).
 var nowhere = []netip.Prefix{
@@ -98,7 +95,7 @@ func (r *reducer) treeOf(p netip.Prefix, networks []network) (areas.Tree, shares
 		for area, share := range ofRight {
 			ofLeft[area] += share
 		}
-		if area := ofLeft.largest(); r.canStandFor(area, ofLeft, p) {
+		if area := ofLeft.largest(); r.canStandFor(area, ofLeft) {
 			return areas.Tree{Area: area}, ofLeft
 		}
 	}
@@ -106,15 +103,14 @@ func (r *reducer) treeOf(p netip.Prefix, networks []network) (areas.Tree, shares
 }
 
 // canStandFor reports whether an area is near enough to the others in a prefix to replace them.
-func (r *reducer) canStandFor(area int, others shares, in netip.Prefix) bool {
+func (r *reducer) canStandFor(area int, others shares) bool {
 	if _, hasGap := others[areas.None]; hasGap {
 		return len(others) == 1
 	}
 
 	for other := range others {
 		a, b := r.list[area], r.list[other]
-		isNear := in.Bits() >= oneAreaFrom || locationOf(a).Km(locationOf(b)) <= joinKm
-		if a.Country != b.Country || !isNear {
+		if a.Country != b.Country || locationOf(a).Km(locationOf(b)) > joinKm {
 			return false
 		}
 	}

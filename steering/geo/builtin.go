@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"leeward/internal/areas"
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -78,21 +79,27 @@ func openBuiltIn(is4 bool) (*locator, error) {
 	}
 	*otherRoot = t.count
 
-	return &locator{name: builtInName, tree: t, records: &areaRecords{list: list, none: t.count}}, nil
+	found := &areaRecords{list: list, places: placesOf(list), none: t.count}
+	return &locator{name: builtInName, tree: t, records: found}, nil
 }
 
 // areaRecords has the records of the built-in map.
 type areaRecords struct {
-	list []areas.Area
-	none uint32 // the entry for no record; those of the list follow it
+	list   []areas.Area
+	places []steering.Location // by area
+	none   uint32              // the entry for no record; those of the list follow it
 }
 
 func (r *areaRecords) locationAt(at uint32) (recordLocation, error) {
 	if at == r.none {
 		return recordLocation{}, nil
 	}
-	a := r.list[at-r.none-1]
-	return recordLocation{location: locationOf(a), source: byArea, country: a.Country, city: a.City}, nil
+
+	i := at - r.none - 1
+	a := r.list[i]
+	found := recordLocation{location: locationOf(a), source: byArea, country: a.Country}
+	found.city, found.place = a.City, r.places[i]
+	return found, nil
 }
 
 // detailsAt returns no state, because an area may cross the borders of states.
@@ -100,30 +107,28 @@ func (r *areaRecords) detailsAt(uint32) details { return details{} }
 
 func locationOf(a areas.Area) steering.Location { return steering.Location{Lat: a.Lat, Lon: a.Lon} }
 
-// onePlaceKm is how far from a larger area of its country a server may be, and still count as being there. The built-in
-// map cannot tell nearer servers apart with confidence, and those at one place share their clients.
-const onePlaceKm = 1000
+// Addresses outside colos share their clients if they are at one place. The map cannot tell servers in a small country
+// apart with confidence. So such a country is one place, except for its distant parts.
+const (
+	areasOfSmallCountry = 15   // at most
+	onePlaceKm          = 1000 // from the largest area
+)
 
-// areaKey identifies an area by the values that a map has for it.
-type areaKey struct {
-	at      steering.Point
-	country steering.Country
-}
-
-// placesOfServers returns for each area the location of the servers in it.
-func placesOfServers() map[areaKey]steering.Point {
-	list, _ := areas.ReadList(strings.NewReader(areasCSV)) // the list is part of the program
-
-	places, centres := map[areaKey]steering.Point{}, map[string][]steering.Location{}
-	for _, a := range list { // the largest of each country first
-		at := locationOf(a)
-		i := slices.IndexFunc(centres[a.Country], func(c steering.Location) bool { return c.Km(at) <= onePlaceKm })
-		if i < 0 {
-			i, centres[a.Country] = len(centres[a.Country]), append(centres[a.Country], at)
-		}
-		places[areaKey{at.Point(), steering.Country([]byte(a.Country))}] = centres[a.Country][i].Point()
+// placesOf returns for each area the place of its clients and servers.
+func placesOf(list []areas.Area) []steering.Location {
+	inCountry := map[string][]areas.Area{} // the largest first
+	for _, a := range list {
+		inCountry[a.Country] = append(inCountry[a.Country], a)
 	}
-	return places
+
+	return util.Map(list, func(a areas.Area) steering.Location {
+		all := inCountry[a.Country]
+		largest := locationOf(all[0])
+		if len(all) <= areasOfSmallCountry && largest.Km(locationOf(a)) <= onePlaceKm {
+			return largest
+		}
+		return locationOf(a)
+	})
 }
 
 // nameOfArea returns a name such as "Los Angeles (US)".

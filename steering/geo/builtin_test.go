@@ -132,7 +132,7 @@ func TestRegionsAreNamedByCities(t *testing.T) {
 	}
 }
 
-func TestServersOfOneCountryShareAPlaceUnlessFarApart(t *testing.T) {
+func TestSmallCountryIsOnePlace(t *testing.T) {
 	m := compile(t, geo.Options{Database: embedded(t), Traits: steering.TraitLocation})
 	for _, row := range []struct {
 		a, b string
@@ -140,16 +140,47 @@ func TestServersOfOneCountryShareAPlaceUnlessFarApart(t *testing.T) {
 	}{
 		{"134.100.0.1", "129.187.0.1", true},  // Hamburg and Munich
 		{"134.100.0.1", "145.100.0.1", false}, // Hamburg and Amsterdam
-		{"128.59.1.1", "128.32.1.1", false},   // New York and Berkeley
+		{"128.97.1.1", "171.64.1.1", false},   // Los Angeles and Stanford
 	} {
 		a, b := netip.MustParseAddr(row.a), netip.MustParseAddr(row.b)
 		if same := m.Site(a).At == m.Site(b).At; same != row.same {
 			t.Errorf("%s and %s at one place: %t", a, b, same)
 		}
+		if client, _ := m.At(a); client != m.Site(a).At {
+			t.Errorf("a client at %s is elsewhere than a server", a)
+		}
+	}
+}
 
-		asClientA, _ := m.At(a)
-		if asClientB, _ := m.At(b); asClientA == asClientB {
-			t.Errorf("clients at %s and %s have one location", a, b)
+// Cloudflare, Google and Quad9 have a /48 for each site.
+func TestResolversOnTheEastCoast(t *testing.T) {
+	n := network(t, demo...)
+	m := compile(t, geo.Options{Database: embedded(t), Network: n})
+	for _, resolver := range []string{"2400:cb00:16::1", "2607:f8b0:4004::1", "2620:171:f1::1"} {
+		if region, _ := m.Lookup(netip.MustParseAddr(resolver)); !strings.HasPrefix(names(n, region), "iad") {
+			t.Errorf("%s gets %s", resolver, names(n, region))
+		}
+	}
+}
+
+func TestScopeOfAWholeFamily(t *testing.T) {
+	n := network(t, demo...)
+	m := compile(t, geo.Options{Network: n, Nets: nets(t, "::/0 iad\n", n)})
+	for _, client := range []string{"2003::1", "81.2.69.1"} {
+		if _, scope := m.Knows(netip.MustParseAddr(client)); scope != 1 {
+			t.Errorf("%s has the scope %d", client, scope)
+		}
+	}
+}
+
+func TestZeroCoordinatesAreNoLocation(t *testing.T) {
+	inJapan := maxmind(0, 0)
+	inJapan["country"] = maxmindCountry("JP")["country"]
+	d := open(t, write(t, mmdbwriter.Options{}, entry{"10.0.0.0/8", inJapan}, entry{"11.0.0.0/8", maxmind(0, 0)}))
+
+	for client, want := range map[string]string{"10.0.0.1": "country JP", "11.0.0.1": "no location in test"} {
+		if _, by, _ := d.Locate(netip.MustParseAddr(client)); by != want {
+			t.Errorf("%s is located by %q", client, by)
 		}
 	}
 }

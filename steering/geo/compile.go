@@ -73,10 +73,6 @@ func Compile(o Options) (*Map, error) {
 		}
 	}
 
-	if len(m.builtIn) > 0 && o.Traits&steering.TraitLocation != 0 {
-		m.serverPlaces = placesOfServers()
-	}
-
 	m.locateColos(&o)
 	if m.fallback = o.Fallback; m.fallback != (steering.Location{}) {
 		m.fallbackPoint = m.fallback.Point()
@@ -211,6 +207,11 @@ func (f *compiler) compile() (made family, err error) {
 	})
 	if err != nil {
 		return made, err
+	}
+
+	// The families may get different answers, but PowerDNS Recursor gives one with the scope 0 to both.
+	if all := root[unknownTrie]; all&leafBit != 0 && f.regions.hasSources {
+		f.nodes[unknownTrie], root[unknownTrie] = [][2]uint32{{withDepth(all, 1), withDepth(all, 1)}}, 0
 	}
 
 	for i := range made {

@@ -161,6 +161,7 @@ func (r *record) code() string {
 }
 
 // coordinates returns the coordinates of the record. ok is false unless the record has both latitude and longitude.
+// Some databases write 0, 0 for an unknown location.
 func (r *record) coordinates() (loc steering.Location, ok bool, err error) {
 	layouts := [][2]any{{r.Location.Latitude, r.Location.Longitude}, {r.Latitude, r.Longitude}, {r.Lat, r.Lng}}
 	pair := cmp.Or(layouts...)
@@ -187,14 +188,17 @@ func (r *record) coordinates() (loc steering.Location, ok bool, err error) {
 	}
 
 	loc = steering.Location{Lat: degrees[0], Lon: degrees[1]}
-	return loc, true, onEarth(loc)
+	return loc, loc != steering.Location{}, onEarth(loc)
 }
 
 type recordLocation struct {
 	location steering.Location
 	source   locationSource
 	country  string // code, or ""
-	city     string // only for byArea
+
+	// The following fields are only for byArea.
+	city  string
+	place steering.Location // see placesOf
 }
 
 // locationSource says which fields of a record gave the location.

@@ -41,13 +41,7 @@ func (m *Map) HasState(o steering.Origin) bool { return slices.Contains(m.states
 func (m *Map) Site(addr netip.Addr) steering.Site {
 	point, _ := m.find(addr, pointTrie)
 	system, _ := m.find(addr, asnTrie)
-	country, _ := m.Country(addr)
-
-	at := m.points[point]
-	if place, ok := m.serverPlaces[areaKey{at, country}]; ok {
-		at = place
-	}
-	return steering.Site{At: at, ASN: m.asns[system], ASName: m.asNames[m.asns[system]]}
+	return steering.Site{At: m.points[point], ASN: m.asns[system], ASName: m.asNames[m.asns[system]]}
 }
 
 // Colos returns the location of each colo. unknown names the colos that neither the configuration nor any file locates;
@@ -215,6 +209,9 @@ const cityKm = 60
 func (b *locationBuilder) pointOf(p recordLocation, d *details) uint32 {
 	if p.source == unknown {
 		return 0
+	}
+	if p.source == byArea {
+		return b.points.number(p.place.Point())
 	}
 
 	if name, _, _ := strings.Cut(d.City.text, " ("); name != "" { // "Frankfurt am Main (Ostend)"

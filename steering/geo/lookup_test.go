@@ -1,6 +1,7 @@
 package geo_test
 
 import (
+	"fmt"
 	"math"
 	"net/netip"
 	"testing"
@@ -92,16 +93,19 @@ func TestPlaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := compile(t, geo.Options{Database: embedded(t), Network: n, Fallback: amsterdam, Nets: nets,
-		Traits: steering.TraitLocation})
+	entries := []entry{{"5.0.0.0/8", maxmindCountry("DE")}}
+	for i := 6; i < 224; i++ {
+		lat, lon := float64(i*37%120-60), float64(i*71%360-180)
+		entries = append(entries, entry{fmt.Sprintf("%d.0.0.0/%d", i, 8+i%3), maxmind(lat, lon)})
+	}
+	d := open(t, write(t, mmdbwriter.Options{}, entries...))
+	m := compile(t, geo.Options{Database: d, Network: n, Fallback: amsterdam, Nets: nets})
 	type sum struct{ x, y, z float64 }
 	sums := map[*steering.Region]sum{}
-	d := embedded(t)
 	for at := uint64(0); at < 1<<32; {
 		addr := netip.AddrFrom4([4]byte{byte(at >> 24), byte(at >> 16), byte(at >> 8), byte(at)})
 		region, depth := m.Lookup(addr)
-		_, deep := m.At(addr)
-		depth = max(depth, deep, 8)
+		depth = max(depth, 10)
 		loc, _, known := d.Locate(addr)
 		if addr.As4()[0] == 133 {
 			loc, known = steering.Location{Lat: -30, Lon: -60}, true

@@ -32,8 +32,6 @@ type Map struct {
 	points    []steering.Point   // the first means unknown
 	asNames   map[uint32]string
 
-	serverPlaces map[areaKey]steering.Point // nil: the map has no locations from the built-in map
-
 	fallbackPoint steering.Point // zero: there is no fallback
 	colos         []steering.Location
 	unknownColos  []string
@@ -51,7 +49,7 @@ func (m *Map) Lookup(addr netip.Addr) (*steering.Region, int) {
 }
 
 // Knows reports whether any source says something about an address, and returns the scope of that result, like Lookup.
-// A map without sources knows all addresses. Knows does not allocate or lock.
+// A map without sources knows all addresses, and only then is the scope 0. Knows does not allocate or lock.
 func (m *Map) Knows(addr netip.Addr) (known bool, depth int) {
 	unknown, depth := m.find(addr, unknownTrie)
 	if unknown == 0 || !m.HasDetours() {
