@@ -44,7 +44,7 @@ upstreams      northway
 
 WHERE CLIENTS WENT
 www.example.com, in shares of IPv4 addresses:
-  48 % ams → lhr (Berlin, Paris)
+  48 % ams → lhr (clients near Berlin, Paris)
   lhr went from 5.0 % to 53 %
 
 TIME          AFTER   ON                   BECAME  REASON   REPORTED BY

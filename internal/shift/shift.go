@@ -67,11 +67,11 @@ func (s Shift) Brief() string {
 	return line
 }
 
-// String returns a text such as "39 % iad → sjc (Chicago, Dallas)".
+// String returns a text such as "39 % iad → sjc (clients near Chicago, Dallas)".
 func (m Move) String() string {
 	text := fmt.Sprintf("%s %s → %s", percent(m.Share), m.From, m.To)
 	if m.Cities != "" {
-		text += " (" + m.Cities + ")"
+		text += " (clients near " + m.Cities + ")"
 	}
 	return text
 }

@@ -21,17 +21,21 @@ func (m *Map) Notes(set *zones.Set) (notes []string) {
 		}
 	}
 
-	if idle := m.idleColos(); len(idle) > 0 && steersByRegion(set) {
-		notes = append(notes, fmt.Sprintf("almost no address is nearest to %s. If that is a surprise, "+
-			"compare colos[].location with the other colos, or correct the client map", strings.Join(idle, ", ")))
+	if idle := m.idleColos(); len(idle) > 0 && !ignoresDistance(set) {
+		note := fmt.Sprintf("almost no address is nearest to %s. If that is a surprise, check colos[].location",
+			strings.Join(idle, ", "))
+		if m.HasDatabase() {
+			note += ". If steering.geo.database knows only countries, remove it: the built-in map knows cities"
+		}
+		notes = append(notes, note)
 	}
 	return notes
 }
 
-// Shares says which share of the addresses is nearest to each colo. It returns "" if no name is steered by that.
+// Shares says which share of the addresses is nearest to each colo. It returns "" if that does not matter.
 func (m *Map) Shares(set *zones.Set) string {
 	all := m.coloShares()
-	if len(all) < 2 || !steersByRegion(set) {
+	if len(all) < 2 || ignoresDistance(set) {
 		return ""
 	}
 	return "share of IPv4 addresses that is nearest to each colo: " + strings.Join(util.Map(all, coloShare.String), ", ")
@@ -68,14 +72,16 @@ func (m *Map) idleColos() (idle []string) {
 	return idle
 }
 
-// steersByRegion reports whether any name gives each client its nearest colo.
-func steersByRegion(set *zones.Set) bool {
+// ignoresDistance reports whether some names are steered among colos, but none to the nearest. Without such names, they
+// may be in zones from other servers.
+func ignoresDistance(set *zones.Set) (ignores bool) {
 	for zone := range set.Each() {
 		for s := range zone.SteeredSets() {
 			if s.Reach().InColos() && s.Reach().Spans() {
-				return true
+				return false
 			}
+			ignores = ignores || s.Reach().InColos()
 		}
 	}
-	return false
+	return ignores
 }

@@ -51,6 +51,10 @@ func TestIdleColo(t *testing.T) {
 		t.Errorf("the shares are %q", shares)
 	}
 
+	if m.Shares(zones.NewSet()) == "" {
+		t.Error("a follower, whose check loads no zones, shows no shares")
+	}
+
 	failover := zoneWith(t, cfg, "policy=failover; order=ams,iad,sjc")
 	if notes, shares := m.Notes(failover), m.Shares(failover); notes != nil || shares != "" {
 		t.Errorf("for a name that ignores distance: %q, %q", notes, shares)

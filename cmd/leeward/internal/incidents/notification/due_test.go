@@ -631,7 +631,8 @@ func TestTextOfShifts(t *testing.T) {
 		Moves: []shift.Move{{From: "iad", To: "sjc", Share: 0.39, Cities: "Chicago, Dallas"},
 			{From: "lhr", To: "ams", Share: 0.094, Cities: "London"}, {From: "iad", To: "ams"}},
 		Gains: []shift.Gain{{Target: "sjc", Before: 0.007, After: 0.397}, {Target: "ams"}}}
-	const line = "www.example.com and 2 more names: 39 % iad → sjc (Chicago, Dallas), 9.4 % lhr → ams and 1 more; " +
+	const line = "www.example.com and 2 more names: 39 % iad → sjc (clients near Chicago, Dallas), " +
+		"9.4 % lhr → ams and 1 more; " +
 		"sjc went from 0.7 % to 40 % of IPv4 addresses"
 
 	for end, want := range map[*time.Time]int{nil: 2, {}: 0} {

@@ -29,4 +29,5 @@ const shift = ({ name, names, queries, moves, gains }) => h('div', null,
   gains.slice(0, maxGains).map(g => h('p', null, coloLink(g.target), ` went from ${percent(g.before)} to `,
     h('b', { class: 'warning' }, percent(g.after)), ` of ${measure(queries).whole}`)),
   h('ul', null, moves.map(m =>
-    h('li', null, `${percent(m.share)} `, linked(m.from), ' → ', linked(m.to), m.cities && quiet(` (${m.cities})`)))))
+    h('li', null, `${percent(m.share)} `, linked(m.from), ' → ', linked(m.to),
+      m.cities && quiet(` (clients near ${m.cities})`)))))
