@@ -55,6 +55,14 @@ func TestOverloadIsNotPassedOn(t *testing.T) {
 	})
 }
 
+func TestHeirThatGetsSlowerHasNoRamp(t *testing.T) {
+	eachCheck(t, func(f *farm) {
+		f.set(silent, "10.0.0.1", "10.0.0.2", "10.0.0.3").run(3).set(slowPages, "10.1.0.1").run(20)
+		f.set(latePages, "10.1.0.1").run(3).gives("www", "10.1.0.1")
+		f.set(slowPages, "10.1.0.1").run(3).gives("www", "10.1.0.1")
+	})
+}
+
 func TestLeavingColoBringsNoFailingServerBack(t *testing.T) {
 	eachCheck(t, func(f *farm) {
 		f.set(latePages, "10.0.0.2", "10.0.0.3").run(3).gives("www", "10.0.0.1")

@@ -81,7 +81,8 @@ func (d *damping) rampAfterFailure(measured State) (last Ramp) {
 		return r
 	}
 
-	wasLeftAsSlow := d.uplink != NoUplink && before.onlyLate && before.isSettled(d.clock)
+	wasTooSlow := before.Measured == Down && before.onlyLate
+	wasLeftAsSlow := d.uplink != NoUplink && wasTooSlow && before.isSettled(d.clock)
 	if wasLeftAsSlow || (before.Lossy && !d.rules.falseLoss.any(d)) {
 		return Ramp{Start: d.Now, End: d.Now.Add(d.Ramp)}
 	}
