@@ -99,7 +99,8 @@ func (r *Report) howDown(g *group) state {
 // howUp returns the state of a group whose clients are served, and where they are. given is what one of them gets.
 func (r *Report) howUp(g *group, main *steering.Reach, given []target) (state, []string) {
 	healthy := util.Filter(r.targets(main), target.healthy)
-	serving := util.Filter(healthy, func(t target) bool { return !main.Waits(t.run) })
+	hasClients := func(t target) bool { return t.healthy() || (t.usable() && t.strained()) }
+	serving := util.Filter(r.targets(main), func(t target) bool { return hasClients(t) && !main.Waits(t.run) })
 	if len(serving) == 0 {
 		serving = given
 	}
