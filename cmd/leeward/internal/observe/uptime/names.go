@@ -144,9 +144,8 @@ func (t target) verdict(view *dnsserver.View) *steering.Verdict {
 //
 //	the target                                 is measured
 //	is a host that this node cannot resolve    down
-//	has no fresh votes                         no data
+//	has no fresh votes, or is not watched      no data
 //	is down                                    down
-//	is a server that is not watched            no data
 //	is at risk or lossy                        degraded
 //	is up                                      well
 func (t target) judge(view *dnsserver.View) (now, measured state, cause string) {
@@ -157,10 +156,9 @@ func (t target) judge(view *dnsserver.View) (now, measured state, cause string) 
 	switch {
 	case flaw != 0 && host != nil && !host.Unanswered:
 		measured, cause = down, flaw.String()
-	case flaw != 0, v.Stale, v.Measured == steering.Unknown:
+	case flaw != 0, v.Stale, v.Measured == steering.Unknown, view.Verdicts.IsUnwatched(run.Service()):
 	case v.Measured == steering.Down:
 		measured, cause = down, cmp.Or(steering.CommonCause([]*steering.Verdict{v}), "its probes fail")
-	case view.Verdicts.IsUnwatched(run.Service()):
 	case v.Lossy:
 		measured, cause = degraded, "many probes fail or are slow"
 	case v.Measured == steering.AtRisk, v.State == steering.AtRisk:
