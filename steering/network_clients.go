@@ -180,7 +180,7 @@ type Detour struct {
 // Avoided is an uplink that a client network has left.
 type Avoided struct {
 	Uplink UplinkIndex
-	Back   uint8 // number of slices that have returned, less than Slices
+	Back   uint8 // number of slices that have returned, up to Slices
 }
 
 // Faster is a measured order of some colos, for one client network. It applies only to those clients for which the

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 // trialStart returns when some clients are sent back to the uplink of a cut, unless new evidence confirms it. The
@@ -13,6 +14,15 @@ func (d *decision) trialStart() instant {
 		return d.confirmed.add(d.doubled(Lifetime))
 	}
 	return d.confirmed.add(longSilence)
+}
+
+// slicesOnTrial returns how many slices of the network are sent back. A small network may have no client in the first
+// few, and then the trial would pass without a test. So all take part in its second half.
+func (d *decision) slicesOnTrial(now instant) uint8 {
+	if now.sub(d.trialStart()) < trialTime/2 {
+		return trialSlices
+	}
+	return steering.Slices
 }
 
 // reachedTrial reports whether the decision is a cut that is on trial, or was when it ended.

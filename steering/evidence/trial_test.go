@@ -62,6 +62,14 @@ func TestReviewCuts(t *testing.T) {
 				w.await(2*minute, byNEL)
 			}
 		},
+		"a trial ends only after all clients have taken part": func(w *world) {
+			w.cutByNEL(200, 2).fail[ams] = 0
+			w.await(Lifetime+minute, onTrial)
+			w.keeps(trialTime/2+10*second, onTrial)
+			if got := w.nodes[0].verdicts.Detours().Networks[as(1)].Avoided; got[0].Back != steering.Slices {
+				w.Errorf("only %d slices are back", got[0].Back)
+			}
+		},
 		"clients on trial do not fail": func(w *world) {
 			w.cutByNEL(200, 2).fail[ams] = 0
 			w.await(Lifetime+minute, onTrial)

@@ -37,12 +37,13 @@ func (j *judge) listCuts() {
 		case !d.holds(j.now):
 			back := steering.Slices * max(j.now.sub(d.end()), 0) / j.Ramp
 			if d.reachedTrial(j.now) {
-				back = max(back, trialSlices)
+				back = steering.Slices // all are back since the second half of the trial
 			}
 			cut.Expires = d.end().in(zone)
 			cut.Ramp = steering.Ramp{Start: cut.Expires, End: cut.Expires.Add(j.Ramp), Back: uint8(back)}
 		case d.reachedTrial(j.now):
 			cut.OnTrial, cut.Expires = true, cut.Expires.Add(trialTime)
+			cut.tried = d.slicesOnTrial(j.now)
 		}
 		j.v.Cuts = append(j.v.Cuts, cut)
 	}
@@ -160,8 +161,10 @@ type Cut struct {
 	Since         time.Time
 	Expires       time.Time     // when clients begin to return, unless new evidence confirms the cut
 	Ramp          steering.Ramp // active while clients return
-	OnTrial       bool          // a few clients are sent back, to show whether the uplink still fails
+	OnTrial       bool          // clients are sent back, to show whether the uplink still fails
 	OverLimit     bool          // the network is not moved, because too many clients are moved already
+
+	tried uint8 // number of slices that are on trial
 }
 
 // Overtake says that the nearest colo is not the fastest for some clients in a network.
@@ -194,7 +197,7 @@ func (v *Verdicts) Detours() steering.Detours {
 		if d := networks[c.Network]; !c.OverLimit {
 			back := c.Ramp.Back / rampStep * rampStep
 			if c.OnTrial {
-				back = trialSlices
+				back = c.tried
 			}
 			d.Avoided = append(d.Avoided, steering.Avoided{Uplink: c.Uplink, Back: back})
 			networks[c.Network] = d
