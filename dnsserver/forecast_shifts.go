@@ -82,7 +82,7 @@ func (w *comparison) mayShift() []alikeSets {
 	groups := map[string]alikeSets{}
 	for reach, sets := range w.sets {
 		mayMove := w.isAffected(reach) || w.now.Verdicts.Sliced()
-		if mayMove && (reach.InColos() || len(reach.Runs()) > 2) {
+		if mayMove && (reach.InColos() || len(reach.Runs()) > 2) && w.knowsPlacesBefore(reach) {
 			key := w.choiceKey(reach)
 			groups[key] = alikeSets{reach, key, append(groups[key].sets, sets...)}
 		}
@@ -97,6 +97,14 @@ func (w *comparison) mayShift() []alikeSets {
 	return slices.SortedFunc(maps.Values(groups), func(a, b alikeSets) int {
 		return cmp.Or(outside(a)-outside(b), len(b.sets)-len(a.sets), strings.Compare(a.key, b.key))
 	})
+}
+
+// knowsPlacesBefore reports whether the earlier verdicts say where the addresses of an RRset are, if that matters.
+// Verdicts that only suppose a calm day do not.
+func (w *comparison) knowsPlacesBefore(reach *steering.Reach) bool {
+	isUnknown := func(run steering.Run) bool { return w.then.Verdicts.OfService(run.Service()) == nil }
+	needsPlaces := reach.Traits()&steering.TraitLocation != 0
+	return !needsPlaces || !slices.ContainsFunc(reach.Runs(), isUnknown)
 }
 
 // choiceKey is equal for RRsets with the same policy, targets and verdicts. Each zone has its own Reach for them, and

@@ -98,11 +98,26 @@ func anyGotWorse(before, after *steering.Verdicts) bool {
 	}
 	for u := range after.Uplinks {
 		was, is := &before.Uplinks[u], &after.Uplinks[u]
-		if is.State != steering.Up && is.State > was.State || was.Usable() && !is.Usable() {
+		if gotWorse(was, is) || familyGotWorse(was, is) {
 			return true
 		}
 	}
 	return servicesWorse(before, after)
+}
+
+func gotWorse(was, is *steering.Verdict) bool {
+	return (is.State != steering.Up && is.State > was.State) || (was.Usable() && !is.Usable())
+}
+
+// familyGotWorse reports whether an uplink has lost an address family. If it had lost the other, its state is the same.
+func familyGotWorse(was, is *steering.Verdict) bool {
+	if was.Families == nil {
+		return false
+	}
+	if is.Families == nil {
+		return gotWorse(&was.Families[0], is) || gotWorse(&was.Families[1], is)
+	}
+	return gotWorse(&was.Families[0], &is.Families[0]) || gotWorse(&was.Families[1], &is.Families[1])
 }
 
 // anyRecovered reports whether an uplink is up again, or the verdict on a service got better.
