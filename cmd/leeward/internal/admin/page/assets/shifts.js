@@ -12,7 +12,8 @@ const maxGains = 4
 // shiftsCard shows the first of some shifts of the node, if there are any.
 export const shiftsCard = (shifts, title = 'Where clients went') => shifts?.length > 0 &&
   card(title, h('div', { class: 'shifts' }, shifts.slice(0, maxShifts).map(shift)),
-    shifts.length > maxShifts && below('The clients of further names have moved, too.'))
+    shifts.length > maxShifts && below('The clients of further names have moved, too.'),
+    below(h('a', { href: 'https://db-ip.com', rel: 'noreferrer' }, 'IP Geolocation by DB-IP')))
 
 // gainsCard shows the clients that a colo got from others.
 export function gainsCard(shifts = [], colo) {

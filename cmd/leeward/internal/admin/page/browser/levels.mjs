@@ -137,7 +137,8 @@ export async function failures() {
   await has(page, '.tall .bar i.bad')
   await has(page, '[aria-label="Probe time in the last 60 minutes"]')
   const colour = element => element.first().evaluate(e => getComputedStyle(e).color)
-  assert.notEqual(await colour(page.locator('.badge', { hasText: '✕ down' })), await colour(top.locator('.line')))
+  const down = page.locator('.badge.bad', { hasText: '✕ down' })
+  assert.notEqual(await colour(down), await colour(top.locator('.line')))
   await picture('hour')
 }
 
