@@ -8,12 +8,13 @@ import (
 
 // whereabouts says by which address a client is located.
 type whereabouts struct {
-	client netip.Addr // the client subnet, or the address that sent the query
-	addr   netip.Addr // the same, unless the resolver stands in for the client
-	depth  int        // length of the prefix around the client subnet in which that is the same
+	client  netip.Addr // the client subnet, or the address that sent the query
+	addr    netip.Addr // the same, unless the resolver stands in for the client
+	depth   int        // length of the prefix around the client subnet in which that is the same
+	unknown bool       // the client map does not know the client subnet
 }
 
-// whereabouts locates a client by its subnet, and by its resolver if the client map does not know the subnet (RFC 7871
+// whereabouts locates a client by its subnet, and by its resolver if the client map knows only that (RFC 7871
 // 11.3). Such an answer is valid for all unknown addresses around the subnet, but not for known ones.
 func (a *responder) whereabouts() whereabouts {
 	subnet, ok := a.query.edns.subnet.addr()
@@ -25,10 +26,14 @@ func (a *responder) whereabouts() whereabouts {
 	}
 
 	known, depth := a.view.Map.Knows(subnet)
+	where := whereabouts{client: subnet, addr: subnet, depth: depth, unknown: !known}
 	if known {
-		return whereabouts{client: subnet, addr: subnet, depth: depth}
+		return where
 	}
-	return whereabouts{client: subnet, addr: a.client, depth: depth}
+	if knowsResolver, _ := a.view.Map.Knows(a.client); knowsResolver {
+		where.addr = a.client
+	}
+	return where
 }
 
 func (w *whereabouts) usesResolver() bool { return w.addr != w.client }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/steering/geo"
 	"leeward/zones"
 )
 
@@ -89,6 +90,31 @@ func TestExplainShowsTheResolver(t *testing.T) {
 	} {
 		if !strings.Contains(steps, want) {
 			t.Errorf("the steps lack %q:\n%s", want, steps)
+		}
+	}
+}
+
+func TestLineForAllOthersComesAfterTheResolver(t *testing.T) {
+	w := newWorld(t)
+	nets, err := geo.ParseNets("133.0.0.0/8 nrt\n0.0.0.0/0 ams\n::/0 lhr\n", "nets", w.network)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w.view.Map, err = geo.Compile(geo.Options{Network: w.network, Nets: nets}); err != nil {
+		t.Fatal(err)
+	}
+	w.publish(w.facts(t, nil, nil))
+
+	for _, row := range []struct{ resolver, subnet, want string }{
+		{tokyoResolver, "10.1.2.0/24", "127.6."},
+		{tokyoResolver, "fd00::/56", "127.6."},
+		{londonResolver, "10.1.2.0/24", "127.1."},
+		{londonResolver, "fd00::/56", "127.2."},
+	} {
+		resolver, subnet := netip.MustParseAddr(row.resolver), netip.MustParsePrefix(row.subnet)
+		given, scope := w.answerThrough(t, resolver, "nearest.steer.example.", subnet)
+		if !strings.HasPrefix(given[0], row.want) || scope != 1 {
+			t.Errorf("%v: %v with scope %d", row, given, scope)
 		}
 	}
 }

@@ -256,7 +256,7 @@ func explainClient(locate *geo.Map, asker Asker, where whereabouts) ExplainedCli
 		return c
 	}
 	at, by, ok := locate.Explain(where.addr)
-	if known, _ := locate.Knows(where.addr); known && where.usesResolver() {
+	if where.usesResolver() {
 		by = fmt.Sprintf("its resolver %s, %s", asker.Resolver, by)
 	}
 	if c.LocatedBy = by; ok {

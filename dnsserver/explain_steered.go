@@ -14,6 +14,15 @@ import (
 	"leeward/steering/evidence"
 )
 
+// unknownSubnetStep says what happens to a client subnet that the client map does not know.
+func unknownSubnetStep(asker Asker, where whereabouts) string {
+	step := fmt.Sprintf("no source locates the client subnet %s", asker.Subnet)
+	if where.usesResolver() {
+		return fmt.Sprintf("%s, so its resolver %s counts", step, asker.Resolver)
+	}
+	return fmt.Sprintf("%s, nor its resolver %s (give another with --resolver)", step, asker.Resolver)
+}
+
 // explainSteered explains a steered answer.
 func (e *Explanation) explainSteered(view *View, tr *trace, asker Asker, where whereabouts) {
 	n, region := view.Network, tr.client.Region
@@ -35,9 +44,8 @@ func (e *Explanation) explainSteered(view *View, tr *trace, asker Asker, where w
 	e.Region = regionName(n, region)
 	reach := tr.set.Reach()
 	ignoresDistance := reach.ByAddress() && !reach.Spans()
-	if where.usesResolver() && (!ignoresDistance || reach.ClientTraits() != 0) {
-		e.Steps = append(e.Steps, fmt.Sprintf("no source locates the client subnet %s, so its resolver %s counts",
-			asker.Subnet, asker.Resolver))
+	if where.unknown && (!ignoresDistance || reach.ClientTraits() != 0) {
+		e.Steps = append(e.Steps, unknownSubnetStep(asker, where))
 	}
 
 	switch {

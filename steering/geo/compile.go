@@ -257,7 +257,7 @@ const (
 	asnTrie
 	stateTrie
 	pointTrie
-	unknownTrie // 1: no source knows the address
+	unknownTrie // 0 if a source knows the address, and otherwise 1 plus its region
 	tries
 )
 
@@ -364,8 +364,9 @@ type regionBuilder struct {
 	asNames   map[uint32]string
 	locations *locationBuilder
 
-	knownShares  []float64 // by region: its share of all IPv4 addresses, without the unknown ones
-	unknownShare float64
+	knownShares   []float64 // by region: its share of all IPv4 addresses, without the unknown ones
+	unknownShare  float64
+	unknownRegion uint32 // of the unknown IPv4 addresses
 
 	tableIndexes numbering[string] // by the order that the measurements give; 0: none
 	byAdjustment map[adjustment]uint32
@@ -491,9 +492,9 @@ func (r *regionBuilder) resolve(from *recordInfo, f prefixSources) error {
 	}
 
 	inDatabases := from.location != vector{} || from.country != 0 || system.asn != 0
-	inFiles := rule != 0 || f.isMeasured
+	inFiles := f.rule != 0 || f.isMeasured // a rule for all others comes after the resolver
 	if r.hasSources && !inDatabases && !inFiles {
-		v[unknownTrie] = 1
+		v[unknownTrie] = 1 + v[regionTrie]
 	}
 
 	from.clientsAt = from.location
@@ -518,7 +519,7 @@ func (r *regionBuilder) countPending(record *recordInfo) {
 
 	r.middles[region].add(record.clientsAt, share)
 	if record.values[unknownTrie]&valueMask != 0 {
-		r.unknownShare += share
+		r.unknownShare, r.unknownRegion = r.unknownShare+share, region
 	} else {
 		r.knownShares[region] += share
 	}

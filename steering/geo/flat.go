@@ -20,8 +20,8 @@ func (m *Map) FlatOrigins() [3][]byte {
 	return [...][]byte{m.flat(countryTrie), m.flat(stateTrie), m.flat(asnTrie)}
 }
 
-// FlatUnknown returns an array like that of Flat. Its leaves have the number 0 if the map knows their addresses without
-// any detour, and otherwise 1. See Knows.
+// FlatUnknown returns an array like that of Flat. Its leaves have the number 0 if a source knows their addresses, and
+// otherwise 1 plus the number of their region without a detour. See Knows.
 func (m *Map) FlatUnknown() []byte { return m.flat(unknownTrie) }
 
 // OriginByNumbers returns the origin for three numbers from FlatOrigins. The number 0 means unknown.

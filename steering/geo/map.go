@@ -470,7 +470,7 @@ func (m *Map) NearestShares() []float64 { return m.nearest }
 
 // sumNearest computes the result of NearestShares.
 func (m *Map) sumNearest(all *regionBuilder) []float64 {
-	sums := map[trieValues]float64{{unknownTrie: 1}: m.unknownShare}
+	sums := map[trieValues]float64{{regionTrie: all.unknownRegion, unknownTrie: 1}: m.unknownShare}
 	for region, share := range all.knownShares {
 		sums[trieValues{regionTrie: uint32(region)}] = share
 	}

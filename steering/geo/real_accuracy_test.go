@@ -33,13 +33,16 @@ func TestRealAccuracy(t *testing.T) {
 		list := cityNetworks(t, file)
 		all, inUS := tooFar(m, n, list, func(p netip.Prefix) float64 { return math.Ldexp(1, -p.Bits()) })
 		t.Logf("%s, by address: %.1f %% get a colo too far, and %.1f %% in the United States", file, all, inUS)
-		if list[0].prefix.Addr().Is4() && (all > 3 || inUS > 7) {
+		if all > 3 || inUS > 7 {
 			t.Errorf("the limits are 3 %% and 7 %%")
 		}
 
 		// A few huge blocks of IPv6 outweigh all others, although most of their addresses are not in use.
 		all, inUS = tooFar(m, n, list, func(netip.Prefix) float64 { return 1 })
 		t.Logf("%s, by network: %.1f %%, and %.1f %% in the United States", file, all, inUS)
+		if list[0].prefix.Addr().Is6() && (all > 6 || inUS > 6) {
+			t.Errorf("the limit is 6 %%")
+		}
 	}
 }
 

@@ -180,7 +180,7 @@ func manyClients() (list []netip.Addr) {
 	for _, text := range slices.Concat(clients4, clients6, []string{"203.0.114.1"}) {
 		list = append(list, netip.MustParseAddr(text))
 	}
-	return list
+	return append(list, netip.MustParseAddr("10.1.2.3"), netip.MustParseAddr("fd00::1")) // their resolver stands in
 }
 
 // learnAll asks for a name from many clients until the program answers them all.

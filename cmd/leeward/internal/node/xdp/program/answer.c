@@ -156,28 +156,31 @@ struct whereabouts {
 	__u32 own_region;         // the leaf for the client if the resolver stands in for it, and otherwise 0
 };
 
-// locate lets the resolver stand in for a client subnet that the client map does not know, unless that has a detour. It
-// returns 0 if the map is not ready.
-static __always_inline int locate(struct whereabouts *w, struct lease *l)
+// knows reports whether the client map knows an address, or has a detour for it, like Map.Knows. It returns the depth of
+// this result, and the leaf of the address's region if it needed that.
+static __always_inline int knows(struct address *a, struct lease *l, __u32 *depth, __u32 *region)
 {
-	struct address *c = w->client;
-	w->addr = *c;
-	if (!w->resolver)
+	__u32 unknown = find_leaf(a->high, a->low, a->ipv6, l->unknown);
+	*depth = depth_of(unknown);
+	if (!number_of(unknown))
 		return 1;
 
-	__u32 unknown = find_leaf(c->high, c->low, c->ipv6, l->unknown);
-	w->depth = depth_of(unknown);
-	if (!number_of(unknown))
-		return unknown != 0;
+	*region = find_leaf(a->high, a->low, a->ipv6, l->tries[REGION]);
+	if (depth_of(*region) > *depth)
+		*depth = depth_of(*region);
+	return number_of(*region) + 1 != number_of(unknown);
+}
 
-	__u32 region = find_leaf(c->high, c->low, c->ipv6, l->tries[REGION]);
-	if (depth_of(region) > w->depth)
-		w->depth = depth_of(region);
-	if (!number_of(region)) {
+// locate lets a known resolver stand in for an unknown client subnet. It returns 0 if the client map is not ready.
+static __always_inline int locate(struct whereabouts *w, struct lease *l)
+{
+	__u32 own = 0, depth = 0, region = 0;
+	w->addr = *w->client;
+	if (w->resolver && !knows(w->client, l, &w->depth, &own) && knows(w->resolver, l, &depth, &region)) {
 		w->addr = *w->resolver;
-		w->own_region = region;
+		w->own_region = own;
 	}
-	return region != 0;
+	return l->unknown != 0;
 }
 
 // add_facets adds facets of the client to a question, and notes the depths of the leaves that it finds. It returns 0 if
