@@ -145,7 +145,9 @@ func TestExplainPreempted(t *testing.T) {
 	w.view.Preempt = true
 	w.publish(f)
 	e, err := w.server.Explain("\x03www\x07example\x03com\x00", dns.TypeA, Asker{Subnet: netip.MustParsePrefix("81.2.69.0/24")})
-	if steps := strings.Join(e.Steps, "\n"); err != nil || !strings.Contains(steps, "lhr (23 km) is passed over: northway at-risk: ") || !strings.Contains(steps, "; another colo has a better uplink") {
+	steps := strings.Join(e.Steps, "\n")
+	isPassedOver := strings.Contains(steps, "lhr (23 km) is passed over: northway at-risk: ")
+	if err != nil || !isPassedOver || !strings.Contains(steps, "; another colo has a better uplink") {
 		t.Errorf("%v\n%s", err, steps)
 	}
 }
@@ -236,7 +238,8 @@ func TestExplainRamp(t *testing.T) {
 		back         int
 		colo, answer string
 	}{
-		{86, "lhr (23 km) is passed over: its clients are returning, 86 % are back, and this client returns at 87 %", "127.1.1.1"},
+		{86, "lhr (23 km) is passed over: its clients are returning, 86 % are back, and this client returns at 87 %",
+			"127.1.1.1"},
 		{87, "lhr is the nearest colo with an address on an uplink that is up or at risk (row 1)", "127.2.1.1"},
 	} {
 		f := w.facts(t, nil, nil)

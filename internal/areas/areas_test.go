@@ -7,7 +7,11 @@ import (
 )
 
 func TestList(t *testing.T) {
-	list := []Area{{"US", 38.9, -77.04, `Washington, "D.C."`}, {"BR", -23.55, -46.63, "São Paulo"}, {"AQ", -77, 166, ""}}
+	list := []Area{
+		{"US", 38.9, -77.04, `Washington, "D.C."`},
+		{"BR", -23.55, -46.63, "São Paulo"},
+		{"AQ", -77, 166, ""},
+	}
 	var file bytes.Buffer
 	if err := WriteList(&file, list); err != nil {
 		t.Fatal(err)

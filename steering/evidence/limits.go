@@ -63,8 +63,8 @@ const (
 	MaxDoublings = 3
 
 	// A trial lasts trialTime, and at first sends trialSlices of the clients back. It begins when a cut by NEL has not
-	// been confirmed for Lifetime, or another cut for longSilence. Nodes remember a cut for longSilence after its trial,
-	// because the clients may have been asleep, and their browsers keep the NEL headers for a day.
+	// been confirmed for Lifetime, or another cut for longSilence. Nodes remember a cut for longSilence after its
+	// trial, because the clients may have been asleep, and their browsers keep the NEL headers for a day.
 	trialSlices = 10
 	trialTime   = 10 * time.Minute
 	longSilence = 24 * time.Hour

@@ -33,7 +33,8 @@ func TestAddressesWithoutAPlace(t *testing.T) {
 	n := network(t, demo...)
 	m := compile(t, geo.Options{Database: embedded(t), Network: n, Nets: nets(t, "10.9.0.0/16 sin\n", n)})
 	for _, client := range strings.Fields(`10.1.2.3 100.64.0.1 127.0.0.1 169.254.1.1 172.17.0.1 192.0.2.1 192.168.1.53
-		198.18.0.1 198.51.100.1 203.0.113.1 ::1 64:ff9b::808:808 2001::1 2001:db8::1 2002:808:808::1 3fff::1 fd00::1 fe80::1`) {
+		198.18.0.1 198.51.100.1 203.0.113.1 ::1 64:ff9b::808:808 2001::1 2001:db8::1
+		2002:808:808::1 3fff::1 fd00::1 fe80::1`) {
 		addr := netip.MustParseAddr(client)
 		country, _ := m.Country(addr)
 		if known, _ := m.Knows(addr); known || country != (steering.Country{}) {

@@ -388,8 +388,8 @@ type Class struct {
 	At     steering.Point
 }
 
-// Shares returns the share of the IPv4 addresses in use in each class. The sum is 1. If country or asn is true, clients with
-// different countries or AS numbers are in different classes.
+// Shares returns the share of the IPv4 addresses in use in each class. The sum is 1. If country or asn is true,
+// clients with different countries or AS numbers are in different classes.
 func (m *Map) Shares(country, asn bool) map[Class]float64 {
 	var by steering.Traits
 	if country {

@@ -85,7 +85,7 @@ func withResolver(asker dnsserver.Asker, text string) (dnsserver.Asker, error) {
 		return asker, fmt.Errorf("invalid resolver %q (example: 81.2.69.142)", text)
 	}
 	if !asker.Subnet.IsValid() {
-		return asker, errors.New("a resolver needs a subnet as the client; without one, give the resolver as the client")
+		return asker, errors.New("a resolver needs a client subnet; without one, give the resolver as the client")
 	}
 
 	asker.Resolver = addr.Unmap().WithZone("")

@@ -8,7 +8,7 @@ import (
 	"leeward/zones"
 )
 
-// A colo is idle if it gets less than one part in idleBelow of an even share. So the limit falls with each further colo.
+// A colo is idle if it gets less than one part in idleBelow of an even share. So more colos lower the limit.
 const idleBelow = 20
 
 // Notes returns what an operator should know about the map, although it is no fault.
@@ -38,7 +38,9 @@ func (m *Map) Shares(set *zones.Set) string {
 	if len(all) < 2 || ignoresDistance(set) {
 		return ""
 	}
-	return "share of IPv4 addresses that is nearest to each colo: " + strings.Join(util.Map(all, coloShare.String), ", ")
+
+	shares := strings.Join(util.Map(all, coloShare.String), ", ")
+	return "share of IPv4 addresses that is nearest to each colo: " + shares
 }
 
 // coloShare is the share of IPv4 addresses that get a colo first.

@@ -16,7 +16,8 @@ func builtIn(t *testing.T, colos ...string) *config.Config {
 	text := "zones: {directory: z}\ncolos:\n"
 	for i, colo := range colos {
 		c := strings.Fields(colo)
-		text += fmt.Sprintf("  - {name: %s, location: {lat: %s, lon: %s}, addresses: [192.0.2.%d]}\n", c[0], c[1], c[2], i+1)
+		text += fmt.Sprintf("  - {name: %s, location: {lat: %s, lon: %s}, addresses: [192.0.2.%d]}\n",
+			c[0], c[1], c[2], i+1)
 	}
 
 	file := filepath.Join(t.TempDir(), "leeward.yaml")

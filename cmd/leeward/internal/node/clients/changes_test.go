@@ -23,8 +23,9 @@ func TestLogChanges(t *testing.T) {
 	}
 
 	network, since := steering.ClientNetworkOf(netip.Addr{}, 64500), time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
-	overtake := func(ms time.Duration, overLimit bool) *evidence.Verdicts {
-		order := []evidence.Latency{{Colo: 1, RTT: ms * time.Millisecond}, {Colo: 0, RTT: 120 * time.Millisecond}}
+	overtake := func(ms int, overLimit bool) *evidence.Verdicts {
+		rtt := time.Duration(ms) * time.Millisecond
+		order := []evidence.Latency{{Colo: 1, RTT: rtt}, {Colo: 0, RTT: 120 * time.Millisecond}}
 		o := evidence.Overtake{Network: network, Order: order, Since: since, OverLimit: overLimit}
 		return &evidence.Verdicts{Overtakes: []evidence.Overtake{o}}
 	}
@@ -52,7 +53,8 @@ func TestLogChanges(t *testing.T) {
 		var log strings.Builder
 		m := New(nil, nil, slog.New(slog.NewTextHandler(&log, nil)))
 		m.logChanges(append(cutChanges(n, before, step.after), overtakeChanges(n, before, step.after)...), "on")
-		if got := log.String(); !strings.Contains(got, step.want) || strings.Count(got, "\n") != min(len(step.want), 1) {
+		got := log.String()
+		if !strings.Contains(got, step.want) || strings.Count(got, "\n") != min(len(step.want), 1) {
 			t.Errorf("step %d: got %q, want %q", i, got, step.want)
 		}
 		before = step.after

@@ -68,7 +68,7 @@ function targets(steered) {
     [coloLink(name), primaries.includes(name) ? '\u00a0(primary)' : standbys.includes(name) && '\u00a0(standby)']
   const group = (tone, sign, list) => list.length > 0 && h('span', { class: tone }, sign, joined(list.map(titled), 6))
   return h('div', { class: 'targets' },
-    group('bad', '✕ ', out.filter(name => !isDrained(name))),
+    group(steered.level === 'down' ? 'bad' : 'warn', '✕ ', out.filter(name => !isDrained(name))),
     group('drained', '◆ ', out.filter(isDrained)),
     group('quiet', '', good))
 }
