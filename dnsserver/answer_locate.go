@@ -30,7 +30,7 @@ func (a *responder) whereabouts() whereabouts {
 	if known {
 		return where
 	}
-	if knowsResolver, _ := a.view.Map.Knows(a.client); knowsResolver {
+	if knowsResolver, _ := a.view.Map.Knows(a.client); knowsResolver && a.client.IsValid() {
 		where.addr = a.client
 	}
 	return where
