@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	maxShiftChoices = maxChoices / 4 // after so many steering choices, Shifts examines no further names
+	maxShiftChoices = maxChoices / 4 // Shifts stops after this number of steering choices
 	maxShiftMoves   = 4
 )
 
@@ -233,7 +233,7 @@ func (w *flowSum) lost(reach *steering.Reach) (list []string) {
 func (w *comparison) citiesOf(reach *steering.Reach, m *movedClients) string {
 	const nearlyAll = 0.995
 	divides := reach.ClientTraits() != 0
-	if m.share >= nearlyAll || !reach.Spans() && !divides {
+	if m.share >= nearlyAll || (!reach.Spans() && !divides) {
 		return ""
 	}
 

@@ -18,7 +18,7 @@ const UplinkCheck = "uplink check"
 // IsServer reports whether a service has the check of the uplinks.
 func (t *Target) IsServer() bool { return t.Check == UplinkCheck }
 
-// serverBit tells the ID of a server from that of a named check with the same request, which may have other limits.
+// serverBit gives a server another ID than a named check with the same request, which may have other limits.
 const serverBit = 2
 
 // ofServer returns the ID of the server at the address of a target.

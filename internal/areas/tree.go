@@ -124,7 +124,8 @@ func (d *decoder) refill() {
 	size := copy(d.buffer[:], d.unread)
 	for size < len(d.buffer) {
 		n, err := d.from.Read(d.buffer[size:])
-		if size += n; err != nil {
+		size += n
+		if err != nil {
 			d.damaged = d.damaged || !errors.Is(err, io.EOF)
 			break
 		}

@@ -393,7 +393,7 @@ type recordInfo struct {
 	isResolved bool
 	others     prefixSources
 	values     trieValues
-	clientsAt  vector // the location, or that of a rule
+	clientsAt  vector // the location, unless a rule gives another
 	pending    uint64 // IPv4 addresses with these values that are in no sum yet
 }
 

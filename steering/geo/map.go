@@ -459,7 +459,8 @@ func dropUnused(sums map[trieValues]float64) {
 	}
 
 	for at := range sums {
-		if sums[at] /= known; at[unknownTrie] != 0 {
+		sums[at] /= known
+		if at[unknownTrie] != 0 {
 			delete(sums, at)
 		}
 	}

@@ -43,7 +43,10 @@ func (c *shiftCache) get(s *Snapshot, find func(*dnsserver.View, *steering.Verdi
 }
 
 func choosesAlike(a, b *dnsserver.View) bool {
-	return a == b || a.Network == b.Network && a.Map == b.Map && a.Verdicts.ChoosesLike(b.Verdicts)
+	if a == b {
+		return true
+	}
+	return a.Network == b.Network && a.Map == b.Map && a.Verdicts.ChoosesLike(b.Verdicts)
 }
 
 // Shifts returns where the clients of the open incidents are now.
