@@ -38,7 +38,7 @@ func (s *session) startLeading() {
 	l := s.log
 	lead := &leadership{}
 	lead.ctx, lead.end = context.WithCancel(context.Background())
-	l.update(func() { l.lead = lead })
+	l.update(func() { l.lead, s.elected = lead, time.Now() })
 
 	lead.ended.Go(func() {
 		if l.wait(lead.ctx, func() bool { return l.handling == 0 }) != nil {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leeward/internal/util"
 )
 
 // Raft relies on disks that never forget. A voter that is restored from a snapshot of its machine has forgotten
@@ -162,7 +164,8 @@ func (s *session) compareWith(ctx context.Context, name string, term uint64) err
 	return nil
 }
 
-// learnTime is how long after its start the only voter waits for the other members, before it appends entries.
+// learnTime is how long the only voter waits for the other members, before it appends entries. It counts from the
+// start, and for living members from the election, because only a leader compares.
 const learnTime = 2 * time.Second
 
 // awaitComparison returns nil if this node may append entries. Only a single voter needs to ask the others: no majority
@@ -173,22 +176,36 @@ func (l *Log) awaitComparison(ctx context.Context) error {
 		return nil
 	}
 
-	isUnknown := func(m raft.Server) bool {
-		_, compared := s.ahead[string(m.ID)]
-		return !compared && string(m.ID) != l.Self
-	}
-	members := s.raft.GetConfiguration().Configuration().Servers
-	soon, cancel := context.WithDeadline(ctx, s.started.Add(learnTime))
-	defer cancel()
-	_ = l.wait(soon, func() bool { return !slices.ContainsFunc(members, isUnknown) }) // the living ones count below
+	members := util.Map(s.raft.GetConfiguration().Configuration().Servers, func(m raft.Server) string {
+		return string(m.ID)
+	})
+	s.awaitAll(ctx, members, s.started.Add(learnTime))
 
 	living := l.living()
+	l.mu.Lock()
+	elected := s.elected
+	l.mu.Unlock()
+	isLiving := func(name string) bool { return slices.Contains(living, name) }
+	s.awaitAll(ctx, util.Filter(members, isLiving), elected.Add(learnTime))
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if slices.ContainsFunc(living, func(name string) bool { return s.ahead[name] }) {
 		return errAhead
 	}
 	return nil
+}
+
+// awaitAll waits until this leader has compared its log with those of some nodes, but not beyond a deadline.
+func (s *session) awaitAll(ctx context.Context, names []string, deadline time.Time) {
+	isUnknown := func(name string) bool {
+		_, compared := s.ahead[name]
+		return !compared && name != s.log.Self
+	}
+
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	_ = s.log.wait(ctx, func() bool { return !slices.ContainsFunc(names, isUnknown) }) // a silent node must not block
 }
 
 // comparison is what a node says about the position of another.

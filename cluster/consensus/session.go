@@ -233,8 +233,9 @@ type session struct {
 	cluster   string // name of the cluster: see clusterKey
 	pending   int    // changes that Raft has not confirmed yet; protected by the log's lock
 
-	// For the comparison with other nodes, see compareWith. The log's lock protects the maps.
+	// For the comparison with other nodes, see compareWith. The log's lock protects all but started.
 	started  time.Time         // when Raft started
+	elected  time.Time         // when this node last became the leader
 	ahead    map[string]bool   // by node, once compared: it has entries that this leader lacks
 	compared map[string]uint64 // by node: the term in which it may get entries
 

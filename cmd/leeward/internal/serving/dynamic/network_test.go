@@ -28,6 +28,7 @@ type network struct {
 	mu     sync.Mutex
 	nodes  map[string]*listener
 	slow   chan struct{} // large messages wait until it is closed
+	delay  atomic.Int64  // nanoseconds that it takes to open a stream
 	mute   atomic.Bool   // replies with records fail
 	deaf   atomic.Value  // string: the node that gets nothing but replies
 	plain  []string      // living nodes that do not store dynamic records
@@ -86,6 +87,8 @@ func (c slowConn) Write(b []byte) (int, error) {
 }
 
 func (w *network) dial(ctx context.Context, name string) (net.Conn, error) {
+	time.Sleep(time.Duration(w.delay.Load()))
+
 	w.mu.Lock()
 	to, slow := w.nodes[name], w.slow
 	w.mu.Unlock()

@@ -33,40 +33,47 @@ func (w *network) snapshot(t *testing.T, name string) (restore func()) {
 }
 
 // The only voter takes no change before it has learned, and the node that is furthest continues the log.
+// The time of its election is random, and must not shorten the wait for the others.
 func TestRestoredVoterLearnsFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newNetwork(t)
-		one, two, three := w.start(t, "one"), w.start(t, "two"), w.start(t, "three")
-		two.add(t, "a.example.com", "192.0.2.9")
-		time.Sleep(5 * time.Second)
-		one.stop()
-		restore := w.snapshot(t, "one")
+	for range 5 {
+		synctest.Test(t, restoreOnlyVoter)
+	}
+}
 
-		one = w.start(t, "one")
-		one.add(t, "b.example.com", "192.0.2.9")
-		time.Sleep(5 * time.Second)
-		three.stop()
-		one.add(t, "c.example.com", "192.0.2.9")
-		time.Sleep(5 * time.Second)
-		want := one.records(t)
-		one.stop()
-		restore()
+func restoreOnlyVoter(t *testing.T) {
+	w := newNetwork(t)
+	one, two, three := w.start(t, "one"), w.start(t, "two"), w.start(t, "three")
+	two.add(t, "a.example.com", "192.0.2.9")
+	time.Sleep(5 * time.Second)
+	one.stop()
+	restore := w.snapshot(t, "one")
 
-		three, one = w.start(t, "three"), w.start(t, "one")
-		if r := one.add(t, "d.example.com", "192.0.2.9"); r.RCode != rcodeServFail {
-			t.Errorf("right after the restore: %+v", r)
+	one = w.start(t, "one")
+	one.add(t, "b.example.com", "192.0.2.9")
+	time.Sleep(5 * time.Second)
+	three.stop()
+	one.add(t, "c.example.com", "192.0.2.9")
+	time.Sleep(5 * time.Second)
+	want := one.records(t)
+	one.stop()
+	restore()
+
+	w.delay.Store(int64(time.Second))
+	three, one = w.start(t, "three"), w.start(t, "one")
+	if r := one.add(t, "d.example.com", "192.0.2.9"); r.RCode != rcodeServFail {
+		t.Errorf("right after the restore: %+v", r)
+	}
+	w.delay.Store(0)
+	time.Sleep(time.Minute)
+	for _, n := range []node{one, two, three} {
+		if got := n.records(t); got != want || n.lostText() != "" || n.Status().Leader != "one" {
+			t.Errorf("%s serves %q, want %q; lost: %q; %+v", n.Node, got, want, n.lostText(), n.Status())
 		}
-		time.Sleep(time.Minute)
-		for _, n := range []node{one, two, three} {
-			if got := n.records(t); got != want || n.lostText() != "" || n.Status().Leader != "one" {
-				t.Errorf("%s serves %q, want %q; lost: %q; %+v", n.Node, got, want, n.lostText(), n.Status())
-			}
-		}
-		for _, n := range []node{one, two, three} {
-			n.stop()
-		}
-		time.Sleep(time.Minute)
-	})
+	}
+	for _, n := range []node{one, two, three} {
+		n.stop()
+	}
+	time.Sleep(time.Minute)
 }
 
 // Two of three voters lack a change: one was away, and the other is restored. They keep their log, and the third node
