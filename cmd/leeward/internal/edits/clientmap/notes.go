@@ -39,22 +39,22 @@ func (m *Map) Shares(set *zones.Set) string {
 		return ""
 	}
 
-	shares := strings.Join(util.Map(all, coloShare.String), ", ")
+	shares := strings.Join(util.Map(all, namedShare.String), ", ")
 	return "share of IPv4 addresses that is nearest to each colo: " + shares
 }
 
-// coloShare is the share of IPv4 addresses that get a colo first.
-type coloShare struct {
+// namedShare is the share of IPv4 addresses that get a colo or a place first.
+type namedShare struct {
 	name  string
 	share float64
 }
 
-func (c coloShare) String() string { return fmt.Sprintf("%s %.1f %%", c.name, 100*c.share) }
+func (c namedShare) String() string { return fmt.Sprintf("%s %.1f %%", c.name, 100*c.share) }
 
-func (m *Map) coloShares() (all []coloShare) {
+func (m *Map) coloShares() (all []namedShare) {
 	regions, _ := m.Regions()
 	for i, share := range regions.NearestShares() {
-		all = append(all, coloShare{m.tries.network.Colos()[i].Name, share})
+		all = append(all, namedShare{m.tries.network.Colos()[i].Name, share})
 	}
 	return all
 }

@@ -13,7 +13,10 @@ import (
 
 // builtIn returns a configuration without geo files. Each colo is "NAME LAT LON".
 func builtIn(t *testing.T, colos ...string) *config.Config {
-	text := "zones: {directory: z}\ncolos:\n"
+	text := "zones: {directory: z}\n"
+	if len(colos) > 0 {
+		text += "colos:\n"
+	}
 	for i, colo := range colos {
 		c := strings.Fields(colo)
 		text += fmt.Sprintf("  - {name: %s, location: {lat: %s, lon: %s}, addresses: [192.0.2.%d]}\n",

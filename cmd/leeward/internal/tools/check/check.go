@@ -92,6 +92,7 @@ func All(cfg *config.Config) (api.CheckResult, error) {
 	if shares := loaded.Clients.Shares(store.Set()); shares != "" {
 		result.Notes = append(result.Notes, shares)
 	}
+	result.Notes = append(result.Notes, loaded.Clients.PlaceShares(store.Set())...)
 	checkServices(cfg, store.Set(), &result)
 	if _, over := steering.Services(store.Set().Services()); over > 0 {
 		return result, fmt.Errorf("the zones have %d addresses to check, and those beyond %d would count as up: "+
