@@ -34,7 +34,8 @@ clients reach another colo faster than their nearest. FAILING counts subnets or 
 
 STATE is moved, returning (the cut is ending), reported (beacon.mode is report, so answers do not change), or
 over-limit (not moved, because too many clients are moved already).
-Names with return=manual never move, so STATE can also be partly moved.`,
+Names with return=manual never move, so STATE can also be partly moved.
+A cut is on trial while some clients are sent back, to show whether the uplink still fails.`,
 		Example: `  leeward beacon status
   leeward beacon status --json | jq -r '.cuts[].clients.network'`,
 		Args: noArgs,
@@ -62,6 +63,9 @@ func printBeacon(w io.Writer, b api.Beacon) {
 	for _, c := range b.Cuts {
 		if c.State == api.DetourMoved && c.Except != "" {
 			c.State = "partly moved"
+		}
+		if c.OnTrial {
+			c.State += ", on trial"
 		}
 		t.Row(c.Clients.String(), c.Uplink, c.State, cmp.Or(c.To, "none"), output.Time(c.Since),
 			fmt.Sprintf("%d/%d %s", c.Failed, c.Tried, c.Source))

@@ -609,6 +609,9 @@ components:
         lossy:
           description: most fetches stall, and do not fail
           type: boolean
+        on_trial:
+          description: clients are sent back, to show whether the uplink still fails
+          type: boolean
         ramp:
           anyOf:
             - $ref: '#/components/schemas/Ramp'
@@ -941,7 +944,7 @@ components:
       description: Effect is what the clients of some names feel.
       properties:
         cause:
-          description: 'at the level moved: the last sentence of text, which says what has failed'
+          description: says what has failed, and ends the text; only if the level is moved
           type: string
         level:
           description: 'from best to worst: ok, maintenance, at-risk, moved, down'
@@ -2411,7 +2414,7 @@ components:
           description: 'near most of these clients, such as "Tokyo, Seoul"; "": everywhere, or not known'
           type: string
         from:
-          description: a colo, address or host, or several joined by +, that the answer has lost
+          description: a colo, address or host that the answer has lost; several joined by +; "others"
           type: string
         share:
           description: 0 to 1
@@ -3504,7 +3507,7 @@ components:
             $ref: '#/components/schemas/Gain'
           type: array
         moves:
-          description: the largest first, at most 4
+          description: the largest first; of more than 4, the last sums up the rest
           items:
             $ref: '#/components/schemas/Move'
           type: array

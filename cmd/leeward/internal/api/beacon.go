@@ -49,6 +49,8 @@ type Cut struct {
 	ToColo    string        `json:"to_colo"` // colo of that uplink
 	Except    string        `json:"except"`  // in words, the names that return=manual keeps from moving; "": none
 
+	OnTrial bool `json:"on_trial,omitempty"` // clients are sent back, to show whether the uplink still fails
+
 	Source string  `json:"source"` // of the evidence: script, nel or outpost
 	Lossy  bool    `json:"lossy"`  // most fetches stall, and do not fail
 	Failed int     `json:"failed"` // subnets or outposts that failed

@@ -79,6 +79,7 @@ type Recorder struct {
 	addresses addressTracker
 	moves     moveCounter
 	kept      keptClients
+	detours   effect.Detours
 	measured  *Agreement // the last agreement that was reported
 	retry     time.Time  // no report is sent before this time
 }
@@ -158,7 +159,8 @@ const retryAfter = 10 * time.Second
 func (r *Recorder) report(ctx context.Context, s *Snapshot) {
 	node, members, log := r.opts.Cluster, r.opts.Cluster.Members(), r.log.Load()
 	at := situation{now: s.At, ahead: time.Until(node.Time()), rank: rank(members, r.opts.Node, s.Digest),
-		majority: majority(members, s.Digest, s.verdictDigest()), log: log, contact: r.contact(), kept: &r.kept}
+		majority: majority(members, s.Digest, s.verdictDigest()), log: log, contact: r.contact(),
+		kept: &r.kept, detours: &r.detours}
 	var list []candidate
 	if !s.blind() { // a blind node is probably cut off itself
 		list = append(list, s.verdicts(members)...)

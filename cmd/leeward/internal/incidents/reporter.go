@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/incident"
@@ -65,6 +66,7 @@ type situation struct {
 	contact  contact
 	log      *incident.Log
 	kept     *keptClients
+	detours  *effect.Detours
 }
 
 // reporter decides what this node reports, and when.

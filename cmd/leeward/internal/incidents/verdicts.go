@@ -255,6 +255,26 @@ func (k *keptClients) anyOn(u steering.UplinkIndex, view *dnsserver.View, now ti
 	return k.on[u]
 }
 
+// resultOfCuts says what has happened to the clients of some cuts of one uplink, and whether all were moved. The
+// destination is that of the first cut.
+func (s *Snapshot) resultOfCuts(cuts []*evidence.Cut, at situation) (result string, moved bool) {
+	over := util.Count(cuts, func(c *evidence.Cut) bool { return c.OverLimit })
+	switch {
+	case !s.View.MovesClients:
+		return "beacon.mode is report, so no clients are moved", false
+	case over > 0:
+		return "beacon.max_share prevents moving " + util.Plural(over, "network"), false
+	case at.kept.anyOn(cuts[0].Uplink, s.View, at.now):
+		return "the clients of names with return=manual are not moved", false
+	}
+
+	to := at.detours.Alternative(s.View, cuts[0].Network)
+	if to == steering.NoUplink {
+		return "no other uplink is left for these clients", false
+	}
+	return "clients are moved to " + s.View.Network.UplinkName(to), true
+}
+
 // cutReports returns the state of an uplink with cuts, and a revision if the log has other networks. Revisions become
 // rarer, so networks that come and go for months cause only some twenty reports.
 func (s *Snapshot) cutReports(on string, cuts []*evidence.Cut, at situation) []candidate {
@@ -265,13 +285,9 @@ func (s *Snapshot) cutReports(on string, cuts []*evidence.Cut, at situation) []c
 	}
 	slices.Sort(r.Names)
 
-	result := "clients are moved"
-	if !s.View.MovesClients {
-		r.Label, result = incident.NotMoved, "beacon.mode is report, so no clients are moved"
-	} else if over := util.Count(cuts, func(c *evidence.Cut) bool { return c.OverLimit }); over > 0 {
-		r.Label, result = incident.NotMoved, "beacon.max_share prevents moving "+util.Plural(over, "network")
-	} else if at.kept.anyOn(cuts[0].Uplink, s.View, at.now) {
-		r.Label, result = incident.NotMoved, "the clients of names with return=manual are not moved"
+	result, moved := s.resultOfCuts(cuts, at)
+	if !moved {
+		r.Label = incident.NotMoved
 	}
 	r.Reason = "in " + cuts[0].Network.String() + ", " + cuts[0].Reason() + "; " + result
 

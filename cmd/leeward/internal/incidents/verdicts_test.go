@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/steering"
 	"leeward/steering/evidence"
+	"leeward/steering/geo"
 	"leeward/steering/incident"
 	"leeward/zones"
 )
@@ -25,6 +27,7 @@ type cutWorld struct {
 	reports   []incident.Report
 	log       *incident.Log
 	kept      [2]keptClients
+	detours   effect.Detours
 }
 
 func newCutWorld(t *testing.T, down ...string) *cutWorld {
@@ -33,6 +36,11 @@ func newCutWorld(t *testing.T, down ...string) *cutWorld {
 		w.nodes[i], w.reporters[i] = snapshot(t, nil, down...), newReporter(name)
 		w.nodes[i].View.MovesClients, w.now = true, w.nodes[i].At
 		w.members = append(w.members, cluster.Member{Name: name, State: cluster.Alive})
+
+		var err error
+		if w.nodes[i].View.Map, err = geo.Compile(geo.Options{Network: w.nodes[i].View.Network}); err != nil {
+			t.Fatal(err)
+		}
 	}
 	w.set(cutsOf(0))
 	return w
@@ -57,7 +65,8 @@ func (w *cutWorld) set(v *evidence.Verdicts) {
 func (w *cutWorld) run(d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(time.Second) {
 		for i, s := range w.nodes {
-			at, r := situation{now: w.now, rank: 4 * i, majority: true, log: w.log, kept: &w.kept[i]}, &w.reporters[i]
+			at := situation{now: w.now, rank: 4 * i, majority: true, log: w.log, kept: &w.kept[i], detours: &w.detours}
+			r := &w.reporters[i]
 			for _, report := range r.choose(s.cuts(at, r.node, w.members), at) {
 				report.Node = r.node
 				w.reports = append(w.reports, report)
@@ -79,7 +88,19 @@ func (w *cutWorld) expect(reports int, words string) {
 	}
 }
 
-const cutReason = ": in AS64500, 7 of 8 subnets fail (script); "
+const (
+	cutReason  = ": in AS64500, 7 of 8 subnets fail (script); "
+	movedToAms = "clients are moved to ams/eastlink"
+)
+
+func TestCutWithoutAlternative(t *testing.T) {
+	w := newCutWorld(t, "ams/eastlink", "lhr/northway", "nrt/transpac")
+	w.set(cutsOf(1, 0))
+	w.run(time.Minute)
+
+	const title = "clients in AS64500 cannot reach ams through northway (not moved)"
+	w.expect(1, title+cutReason+"no other uplink is left for these clients")
+}
 
 func TestCutIsOneIncident(t *testing.T) {
 	w := newCutWorld(t)
@@ -87,17 +108,17 @@ func TestCutIsOneIncident(t *testing.T) {
 	w.run(20 * time.Second) // the other node is late, and must not end the incident
 	w.set(cutsOf(1, 0, 2))
 	w.run(time.Minute)
-	w.expect(2, "clients in AS64500 cannot reach colos behind northway"+cutReason+"clients are moved")
+	w.expect(2, "clients in AS64500 cannot reach colos behind northway"+cutReason+movedToAms)
 
 	w.set(cutsOf(10_000, 0, 2))
 	w.run(4 * time.Second)
 	const many = "clients in AS64500, AS64501, AS64502 and at least 9997 other networks "
-	w.expect(4, many+"cannot reach colos behind northway"+cutReason+"clients are moved")
+	w.expect(4, many+"cannot reach colos behind northway"+cutReason+movedToAms)
 
 	end := w.now
 	w.set(cutsOf(0))
 	w.run(time.Minute)
-	w.expect(6, many+"could not reach colos behind northway"+cutReason+"clients are moved")
+	w.expect(6, many+"could not reach colos behind northway"+cutReason+movedToAms)
 	if got := w.log.Incidents[0].End; !got.Equal(end) {
 		t.Errorf("ended at %v, want %v", got, end)
 	}
@@ -149,11 +170,11 @@ func TestNodeWithoutBeacon(t *testing.T) {
 	w := newCutWorld(t)
 	w.nodes[0].View.Evidence, w.nodes[1].View.Evidence = cutsOf(1, 0), nil
 	w.run(2 * time.Minute)
-	w.expect(1, "clients in AS64500 cannot reach ams through northway"+cutReason+"clients are moved")
+	w.expect(1, "clients in AS64500 cannot reach ams through northway"+cutReason+movedToAms)
 
 	w.set(nil)
 	w.run(time.Minute)
-	w.expect(2, "clients in AS64500 could not reach ams through northway"+cutReason+"clients are moved")
+	w.expect(2, "clients in AS64500 could not reach ams through northway"+cutReason+movedToAms)
 }
 
 func TestCutsDoNotFlood(t *testing.T) {

@@ -14,33 +14,13 @@ import (
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
-	"leeward/steering/evidence"
 	"leeward/steering/geo"
 )
 
-// systems caches an address of each autonomous system, by which the client map can place the system.
-type systems struct {
-	mu    sync.Mutex
-	of    *geo.Map
-	first map[uint32]netip.Addr
-}
-
-// addressIn returns an address in the largest prefix of a network, or the zero address.
-func (s *systems) addressIn(m *geo.Map, n steering.ClientNetwork) netip.Addr {
-	if n.ASN() == 0 {
-		return n.Prefix().Addr()
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.of != m.Plain() {
-		s.of, s.first = m.Plain(), m.Systems()
-	}
-	return s.first[n.ASN()]
-}
-
-// describe returns the evidence of a view with all cuts and overtakes, or nil without a beacon.
-func (s *systems) describe(view *dnsserver.View, cfg *config.Beacon, manual *dnsserver.ManualNames) *api.Beacon {
+// describeBeacon returns the evidence of a view with all cuts and overtakes, or nil without a beacon.
+func describeBeacon(
+	view *dnsserver.View, cfg *config.Beacon, manual *dnsserver.ManualNames, detours *effect.Detours,
+) *api.Beacon {
 	if cfg == nil {
 		return nil
 	}
@@ -61,15 +41,15 @@ func (s *systems) describe(view *dnsserver.View, cfg *config.Beacon, manual *dns
 			kept[c.Uplink] = firstOf(effect.KeptOn(c.Uplink, view, manual))
 		}
 
-		addr := s.addressIn(view.Map, c.Network)
+		addr := detours.AddressIn(view.Map, c.Network)
 		shown := api.Cut{
 			Clients: clientNetwork(view.Map, c.Network, addr, countries), State: detourState(cfg, c.OverLimit, c.Ramp),
 			Uplink: n.UplinkName(c.Uplink), Colo: n.ColoName(c.Uplink), Upstreams: n.UpstreamsOf(c.Uplink),
 			Source: c.Source.String(), Lossy: c.Lossy, Failed: c.Failed, Tried: c.Tried, Reason: c.Reason(), Share: c.Share,
 			Since: c.Since.UTC().Truncate(time.Second), Expires: c.Expires.UTC().Truncate(time.Second), Ramp: ramp(c.Ramp),
-			Except: kept[c.Uplink],
+			Except: kept[c.Uplink], OnTrial: c.OnTrial,
 		}
-		if to := alternative(view, c.Network, addr); to != steering.NoUplink {
+		if to := detours.Alternative(view, c.Network); to != steering.NoUplink {
 			shown.To, shown.ToColo = n.UplinkName(to), n.ColoName(to)
 		}
 		b.Cuts = append(b.Cuts, shown)
@@ -78,7 +58,7 @@ func (s *systems) describe(view *dnsserver.View, cfg *config.Beacon, manual *dns
 
 	for _, o := range v.Overtakes {
 		shown := api.Overtake{
-			Clients: clientNetwork(view.Map, o.Network, s.addressIn(view.Map, o.Network), countries),
+			Clients: clientNetwork(view.Map, o.Network, detours.AddressIn(view.Map, o.Network), countries),
 			Nearest: n.Colos()[o.Nearest].Name,
 			State:   detourState(cfg, o.OverLimit, steering.Ramp{}),
 			Since:   o.Since.UTC().Truncate(time.Second),
@@ -125,22 +105,6 @@ func clientNetwork(
 		shown.Location = &api.Location{Lat: tenth(at.Lat), Lon: tenth(at.Lon)}
 	}
 	return shown
-}
-
-// alternative returns the first usable uplink for a client from which its network is not cut off, or NoUplink.
-func alternative(view *dnsserver.View, n steering.ClientNetwork, addr netip.Addr) steering.UplinkIndex {
-	cuts := view.Evidence.CutsOf(n)
-	region, _ := view.Map.Lookup(addr)
-	for _, colo := range region.Order() {
-		for i := range view.Verdicts.Uplinks {
-			u := steering.UplinkIndex(i)
-			isCut := func(c evidence.Cut) bool { return c.Uplink == u }
-			if view.Network.ColoOf(u) == colo && view.Verdicts.Uplinks[u].Usable() && !slices.ContainsFunc(cuts, isCut) {
-				return u
-			}
-		}
-	}
-	return steering.NoUplink
 }
 
 // beaconProblems reports cuts, with one line for all networks that have the same uplink and fate. b must have all cuts.

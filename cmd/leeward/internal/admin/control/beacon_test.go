@@ -13,6 +13,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
@@ -61,7 +62,7 @@ func cutOf(asn uint32, u steering.UplinkIndex) evidence.Cut {
 func TestPlaceOfACut(t *testing.T) {
 	view := twoColos(t)
 	view.Evidence = &evidence.Verdicts{Cuts: []evidence.Cut{cutOf(64500, 1), cutOf(64501, 0), cutOf(64502, 0)}}
-	cuts := new(systems).describe(view, &config.Beacon{Mode: "on"}, nil).Cuts
+	cuts := describeBeacon(view, &config.Beacon{Mode: "on"}, nil, &effect.Detours{}).Cuts
 
 	if c := cuts[0]; c.Clients.Name != "Example" || c.To != "ams/northway" || c.Clients.Location == nil ||
 		*c.Clients.Location != (api.Location{Lat: 35, Lon: 139}) {
@@ -104,7 +105,7 @@ func TestBeaconProblems(t *testing.T) {
 	} {
 		view.Evidence = &row.v
 		f := &api.Findings{}
-		beaconProblems(f, new(systems).describe(view, &config.Beacon{Mode: row.mode, MaxShare: 0.25}, nil))
+		beaconProblems(f, describeBeacon(view, &config.Beacon{Mode: row.mode, MaxShare: 0.25}, nil, &effect.Detours{}))
 
 		list, text := f.ByLevel(), ""
 		if len(list) > 0 {
@@ -136,7 +137,7 @@ _steer.www TXT "v=steer1; check=http:///; policy=failover; order=ams,nrt; return
 	view.Zones = zones.NewSet(zone)
 	view.Evidence = &evidence.Verdicts{Cuts: []evidence.Cut{cutOf(64500, 0), cutOf(64501, 1)}}
 
-	cuts := new(systems).describe(view, &config.Beacon{Mode: "on"}, &dnsserver.ManualNames{}).Cuts
+	cuts := describeBeacon(view, &config.Beacon{Mode: "on"}, &dnsserver.ManualNames{}, &effect.Detours{}).Cuts
 	if cuts[0].Except != "www.example.com" || cuts[1].Except != "" {
 		t.Fatalf("only the cut from the primary keeps clients: %+v", cuts)
 	}

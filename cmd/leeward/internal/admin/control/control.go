@@ -70,7 +70,7 @@ type Control struct {
 	Options
 	history     history
 	flows       flowCache
-	systems     systems
+	detours     effect.Detours
 	nameServers nameServers
 	aliases     atomic.Pointer[aliases]
 	manual      dnsserver.ManualNames

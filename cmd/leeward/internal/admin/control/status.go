@@ -39,7 +39,7 @@ func (c *Control) Status() api.Status {
 	st.Shifts = c.Incidents.Shifts()
 	st.Hosters = hosters(c.Server.View())
 	st.Left = c.left(c.Server.View())
-	st.Beacon = c.systems.describe(c.Server.View(), current.Config.Beacon, &c.manual)
+	st.Beacon = describeBeacon(c.Server.View(), current.Config.Beacon, &c.manual, &c.detours)
 	st.Findings = c.findings(st, effects)
 	if b := st.Beacon; b != nil {
 		b.Cuts, b.Overtakes = b.Cuts[:min(len(b.Cuts), api.ListedFirst)], b.Overtakes[:min(len(b.Overtakes), api.ListedFirst)]
@@ -231,7 +231,7 @@ func (c *Control) lastEvent(s scope) (before change, incident string, ok bool) {
 
 // Beacon returns all cuts and overtakes.
 func (c *Control) Beacon() (api.Beacon, error) {
-	if b := c.systems.describe(c.Server.View(), c.Settings.InForce().Config.Beacon, &c.manual); b != nil {
+	if b := describeBeacon(c.Server.View(), c.Settings.InForce().Config.Beacon, &c.manual, &c.detours); b != nil {
 		return *b, nil
 	}
 	return api.Beacon{}, &api.Refusal{Reason: "this node has no beacon in its configuration, or beacon.mode is off"}
