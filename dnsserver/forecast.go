@@ -154,7 +154,16 @@ type FlowEnd struct {
 	Colos []string `json:"colos"` // empty: the answer has no colo
 	Words string   `json:"words"` // the destination as text, in the format of ForecastMove.to
 
-	drained bool // drained colos answer
+	drained   bool // drained colos answer
+	failsOpen bool // the colos answer although none of them is healthy
+}
+
+// isSamePlace reports whether two ends have the same destination, healthy or not.
+func (e FlowEnd) isSamePlace(other FlowEnd) bool {
+	if len(e.Colos) == 0 {
+		return e.Words == other.Words
+	}
+	return slices.Equal(e.Colos, other.Colos)
 }
 
 // Moved is the effect of a change of verdicts on steered answers. It covers only RRsets with an address in an uplink

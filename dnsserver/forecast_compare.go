@@ -284,7 +284,8 @@ func (w *comparison) endOf(v *View, reach *steering.Reach, c *steering.Choice) F
 	}
 
 	end.Words = strings.Join(end.Colos, "+")
-	if c.Row >= steering.RowFailOpen {
+	end.failsOpen = c.Row >= steering.RowFailOpen
+	if end.failsOpen {
 		end.Words += failingOpen
 	}
 	return end
@@ -387,7 +388,7 @@ func (w *flowSum) add(client steering.Client, t transit, share, demand float64) 
 	now, before := t.from, FlowEnd{}
 	if w.flows.Compared {
 		before = t.to
-		if differentColos(before.Words, now.Words) {
+		if !before.isSamePlace(now) {
 			w.flows.Moved += share
 			w.flows.MovedDemand += demand
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -16,7 +15,7 @@ import (
 
 const (
 	maxShiftChoices = maxChoices / 4 // Shifts stops after this number of steering choices
-	maxShiftMoves   = 4
+	movesWithCities = 50             // of each shift; the smaller ones are hardly ever shown
 )
 
 // Shifts compares the answers of a view with those under earlier verdicts, and says where the clients went. The shift
@@ -47,7 +46,7 @@ func (s *Server) Shifts(view *View, before *steering.Verdicts) []shift.Shift {
 		key := fmt.Sprint(found)
 		at, known := index[key]
 		if !known {
-			for i, m := range found.Moves {
+			for i, m := range found.Moves[:min(len(found.Moves), movesWithCities)] {
 				found.Moves[i].Cities = w.citiesOf(reach, regions[route{m.From, m.To}])
 			}
 			at, index[key] = len(list), len(list)
@@ -100,9 +99,11 @@ func (w *comparison) mayShift() []alikeSets {
 }
 
 // knowsPlacesBefore reports whether the earlier verdicts say where the addresses of an RRset are, if that matters.
-// Verdicts that only suppose a calm day do not.
+// They do not if its zone came later.
 func (w *comparison) knowsPlacesBefore(reach *steering.Reach) bool {
-	isUnknown := func(run steering.Run) bool { return w.then.Verdicts.OfService(run.Service()) == nil }
+	isUnknown := func(run steering.Run) bool {
+		return w.then.Verdicts.SiteOf(run.Service()) != w.now.Verdicts.SiteOf(run.Service())
+	}
 	needsPlaces := reach.Traits()&steering.TraitLocation != 0
 	return !needsPlaces || !slices.ContainsFunc(reach.Runs(), isUnknown)
 }
@@ -132,35 +133,41 @@ type route struct{ from, to string }
 func (w *flowSum) shift(reach *steering.Reach) (s shift.Shift, clients map[route]*movedClients) {
 	s.Queries = w.flows.MovedDemand > 0
 	shareOf := func(addresses, demand float64) float64 {
-		const steps = 10000 // nodes get the same figures, and reports stay short
 		if s.Queries {
-			return math.Round(steps*demand) / steps
+			return shift.Rounded(demand)
 		}
-		return math.Round(steps*addresses) / steps
+		return shift.Rounded(addresses)
 	}
 
 	clients = map[route]*movedClients{}
+	moves := map[route]shift.Move{}
 	for i, f := range w.flows.Flows {
-		if !differentColos(f.Before.Words, f.Now.Words) {
+		if f.Before.isSamePlace(f.Now) {
 			continue
 		}
 
+		left, reached := onlyIn(*f.Before, f.Now), onlyIn(f.Now, *f.Before)
 		r, part := routeOf(*f.Before, f.Now)
 		if clients[r] == nil {
 			clients[r] = &movedClients{regions: map[*steering.Region]float64{}}
 		}
 		clients[r].add(w.regions[i], part*f.DemandShare, part*f.ClientShare)
+
+		m := moves[r]
+		m.Failed = util.AppendNew(m.Failed, w.failedAmong(reach, left)...)
+		m.Reached = util.AppendNew(m.Reached, reached...)
+		moves[r] = m
 	}
 
-	for r, c := range clients {
-		if share := shareOf(c.share, c.demand); share > 0 {
-			s.Moves = append(s.Moves, shift.Move{From: r.from, To: r.to, Share: share})
+	for r, m := range moves {
+		m.From, m.To, m.Share = r.from, r.to, shareOf(clients[r].share, clients[r].demand)
+		if m.Share > 0 {
+			s.Moves = append(s.Moves, m)
 		}
 	}
 	slices.SortFunc(s.Moves, func(a, b shift.Move) int {
 		return cmp.Or(cmp.Compare(b.Share, a.Share), strings.Compare(a.From, b.From), strings.Compare(a.To, b.To))
 	})
-	s.Moves = s.Moves[:min(len(s.Moves), maxShiftMoves)]
 
 	s.Gains = []shift.Gain{}
 	for _, c := range w.flows.Colos {
@@ -180,23 +187,47 @@ func (w *flowSum) shift(reach *steering.Reach) (s shift.Shift, clients map[route
 // routeOf describes a changed answer without the targets that it keeps: from ams+nrt to ams+lhr is from nrt to lhr.
 // part is the share of its clients that have used the lost targets.
 func routeOf(before, now FlowEnd) (r route, part float64) {
-	onlyIn := func(a, b FlowEnd) []string {
-		list := util.Filter(a.Colos, func(name string) bool { return !slices.Contains(b.Colos, name) })
-		if list != nil {
-			return list
-		}
-		return a.Colos
-	}
 	from, to := onlyIn(before, now), onlyIn(now, before)
 
 	r, part = route{cmp.Or(joinTargets(from), before.Words), cmp.Or(joinTargets(to), now.Words)}, 1
-	if strings.HasSuffix(now.Words, failingOpen) {
+	if now.failsOpen {
 		r.to += " (down)"
 	}
 	if len(from) > 0 {
 		part = float64(len(from)) / float64(len(before.Colos))
 	}
 	return r, part
+}
+
+// onlyIn returns the targets of a that b lacks, or all of them if it lacks none.
+func onlyIn(a, b FlowEnd) []string {
+	list := util.Filter(a.Colos, func(name string) bool { return !slices.Contains(b.Colos, name) })
+	if list == nil {
+		return a.Colos
+	}
+	return list
+}
+
+// failedAmong returns those of some targets that have an address out of service, and their colos.
+func (w *flowSum) failedAmong(reach *steering.Reach, targets []string) (list []string) {
+	for _, run := range reach.Runs() {
+		if w.now.Verdicts.On(reach, run).Usable() {
+			continue
+		}
+		if names := w.namesOf(reach, run); slices.Contains(targets, names[0]) {
+			list = util.AppendNew(list, names...)
+		}
+	}
+	return list
+}
+
+// namesOf returns the name of a run's target, and then that of its colo if it has one.
+func (w *flowSum) namesOf(reach *steering.Reach, run steering.Run) []string {
+	target := reach.NameOf(w.now.Network, run.Colo)
+	if colo := w.now.Network.ColoName(run.Uplink); colo != "" {
+		return []string{target, colo}
+	}
+	return []string{target}
 }
 
 // joinTargets joins the first of some targets, and counts the others.
@@ -211,25 +242,20 @@ func joinTargets(names []string) string {
 // lost returns the targets of an RRset that are out of service or have lost clients, and their colos.
 func (w *flowSum) lost(reach *steering.Reach) (list []string) {
 	const rounding = 1e-9
-	n := w.now.Network
 	for _, run := range reach.Runs() {
-		name := reach.NameOf(n, run.Colo)
-		at, hasClients := w.colos[name]
+		names := w.namesOf(reach, run)
+		at, hasClients := w.colos[names[0]]
 		shrank := hasClients && w.flows.Colos[at].Now < w.flows.Colos[at].Before-rounding
-		if !shrank && w.now.Verdicts.On(reach, run).Usable() {
-			continue
-		}
-
-		list = util.AppendNew(list, name)
-		if colo := n.ColoName(run.Uplink); colo != "" {
-			list = util.AppendNew(list, colo)
+		if shrank || !w.now.Verdicts.On(reach, run).Usable() {
+			list = util.AppendNew(list, names...)
 		}
 	}
 	return list
 }
 
-// citiesOf names the places of some moved clients. It returns "" if clients move wherever they are. If the policy
-// divides regions, as a pin does, only regions count of which most clients have moved.
+// citiesOf names the places of some moved clients. It returns "" if clients move wherever they are. A region does not
+// count if it has lost a much smaller part of its clients than another. If the policy divides regions, as a pin does,
+// most of its clients must have moved.
 func (w *comparison) citiesOf(reach *steering.Reach, m *movedClients) string {
 	const nearlyAll = 0.995
 	divides := reach.ClientTraits() != 0
@@ -237,8 +263,14 @@ func (w *comparison) citiesOf(reach *steering.Reach, m *movedClients) string {
 		return ""
 	}
 
-	regions := util.Filter(m.largest(), func(r *steering.Region) bool {
-		return !divides || 2*m.regions[r] > w.regionShare(r)
-	})
-	return w.now.Map.Name(regions...)
+	partOf := func(r *steering.Region) float64 { return m.regions[r] / cmp.Or(w.regionShare(r), 1) }
+	regions, largestPart := m.largest(), 0.0
+	for _, r := range regions {
+		largestPart = max(largestPart, partOf(r))
+	}
+	if divides {
+		largestPart = 1
+	}
+
+	return w.now.Map.Name(util.Filter(regions, func(r *steering.Region) bool { return 2*partOf(r) > largestPart })...)
 }

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"leeward/internal/shift"
-	"leeward/steering"
 	"leeward/zones"
 )
 
@@ -44,7 +43,7 @@ const threeColos = "127.1.1.1 127.1.2.1 127.2.1.1 127.6.1.1" // ams twice, lhr, 
 
 func (w *world) shiftsAfter(t *testing.T, down, drained string) []shift.Shift {
 	w.publish(w.facts(t, strings.Fields(down), strings.Fields(drained)))
-	return w.server.Shifts(w.server.View(), steering.Recall(w.network, nil, nil))
+	return w.server.Shifts(w.server.View(), w.server.View().Verdicts.SupposeCalm())
 }
 
 // Each row has the names, their moves, the targets that gain, and those that have lost. A * marks moves with cities.
@@ -87,6 +86,26 @@ func TestShifts(t *testing.T) {
 	}
 }
 
+// Servers outside colos have places, too. Only the clients of the failed one move.
+func TestShiftsAmongPlaces(t *testing.T) {
+	const germany, california, japan = "78.46.0.1", "171.64.0.1", "133.12.0.1"
+	w := shiftWorld(t, steeredName("www", "check=http://test/", germany+" "+california+" "+japan))
+
+	f := w.facts(t, []string{japan}, nil)
+	f.Locate = w.view.Map.Site
+	w.publish(f)
+	list := w.server.Shifts(w.server.View(), w.server.View().Verdicts.SupposeCalm())
+	if len(list) != 1 || len(list[0].Moves) != 2 {
+		t.Fatalf("%+v", list)
+	}
+
+	for _, m := range list[0].Moves {
+		if m.From != japan || !slices.Equal(m.Failed, []string{japan}) || !slices.Equal(m.Reached, []string{m.To}) {
+			t.Errorf("%#v", m)
+		}
+	}
+}
+
 // A shift has the figures and the cities of the forecast, and flows have cities, too.
 func TestShiftIsAsForecast(t *testing.T) {
 	w := shiftWorld(t, steeredName("www", "policy=failover; order=nrt", "127.6.1.1")+
@@ -116,16 +135,14 @@ func TestShiftIsAsForecast(t *testing.T) {
 }
 
 func TestRouteOf(t *testing.T) {
-	end := func(words string) FlowEnd {
-		return FlowEnd{Words: words, Colos: strings.Split(strings.TrimSuffix(words, failingOpen), "+")}
-	}
+	end := func(words string) FlowEnd { return FlowEnd{Words: words, Colos: strings.Split(words, "+")} }
 	for _, row := range []struct {
 		before, now FlowEnd
 		want        string
 	}{
 		{end("a+b"), end("a+c"), "{b c} 0.5"},
 		{end("a+b+c+d+e"), end("b+c+d+e"), "{a b+c+d and 1 more} 0.2"},
-		{end("a"), end("b" + failingOpen), "{a b (down)} 1"},
+		{end("a"), FlowEnd{Colos: []string{"b"}, failsOpen: true}, "{a b (down)} 1"},
 		{end("a+b"), FlowEnd{Words: "fallback"}, "{a+b fallback} 1"},
 	} {
 		if got := fmt.Sprint(routeOf(row.before, row.now)); got != row.want {

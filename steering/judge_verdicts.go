@@ -631,6 +631,17 @@ func (v *Verdict) assumedDown() Verdict {
 	return Verdict{State: max(v.State, Down), Measured: Down, Reason: "assumed down"}
 }
 
+// SupposeCalm returns the verdicts as they would be if nothing had failed, and no colo were drained or overloaded.
+// The demand, and the locations of addresses and hosts, stay as they are.
+func (v *Verdicts) SupposeCalm() *Verdicts {
+	w := Recall(v.network, nil, nil)
+	w.index.sites, w.index.points = v.index.sites, v.index.points
+
+	input := cmp.Or(v.allocation, &allocation{}).input
+	input.shed, input.moved = make([]uint8, len(input.shed)), nil
+	return w.finish(v.network, input, nil)
+}
+
 // Returning returns the verdicts as they would be if an operator sent back the clients of all names with return=manual.
 func (v *Verdicts) Returning() *Verdicts {
 	w := *v

@@ -4,6 +4,8 @@ package shift
 
 import (
 	"fmt"
+	"math"
+	"slices"
 
 	"leeward/internal/util"
 )
@@ -13,7 +15,7 @@ type Shift struct {
 	Name    string `json:"name"`    // the first of these names, without the last dot
 	Names   int    `json:"names"`   // number of these names; there may be more, if very many names are affected
 	Queries bool   `json:"queries"` // the shares are of recent steered answers; false: of all IPv4 addresses
-	Moves   []Move `json:"moves"`   // the largest first, at most 4
+	Moves   []Move `json:"moves"`   // the largest first; of more than 4, the last sums up the rest
 	Gains   []Gain `json:"gains"`   // the largest increase first
 
 	Lost []string `json:"-"` // colos, addresses, hosts and sources that are out of service, or have lost clients
@@ -21,10 +23,13 @@ type Shift struct {
 
 // Move describes the clients that went from one place to another.
 type Move struct {
-	From   string  `json:"from"`   // a colo, address or host, or several joined by +, that the answer has lost
+	From   string  `json:"from"`   // a colo, address or host that the answer has lost; several joined by +; "others"
 	To     string  `json:"to"`     // the same, "fallback" or "nothing"; followed by " (down)" if it is not healthy
 	Share  float64 `json:"share"`  // 0 to 1
 	Cities string  `json:"cities"` // near most of these clients, such as "Tokyo, Seoul"; "": everywhere, or not known
+
+	Failed  []string `json:"-"` // the targets in From that are out of service, and their colos
+	Reached []string `json:"-"` // the targets in To
 }
 
 // Gain describes a colo, address or host that got more clients.
@@ -32,6 +37,52 @@ type Gain struct {
 	Target string  `json:"target"`
 	Before float64 `json:"before"` // its share before, 0 to 1
 	After  float64 `json:"after"`  // its share with the moved clients, 0 to 1
+}
+
+// CausedBy returns the shift without the moves that are due to other failures than that of some targets. It returns
+// false if these targets have no part in it. A move away from a healthy target stays, because any failure can overfill
+// a colo.
+func (s Shift) CausedBy(failed map[string]bool) (Shift, bool) {
+	hasFailed := func(target string) bool { return failed[target] }
+	s.Moves = util.Filter(s.Moves, func(m Move) bool {
+		return len(m.Failed) == 0 || slices.ContainsFunc(m.Failed, hasFailed)
+	})
+
+	s.Gains = util.NotNil(util.Filter(s.Gains, func(g Gain) bool {
+		return slices.ContainsFunc(s.Moves, func(m Move) bool { return slices.Contains(m.Reached, g.Target) })
+	}))
+	return s, len(s.Moves) > 0 && slices.ContainsFunc(s.Lost, hasFailed)
+}
+
+// others stands for the different targets of moves that are summed up.
+const others = "others"
+
+// AtMost returns the shift with at most n moves, of which the last may sum up the smallest. n must be positive.
+func (s Shift) AtMost(n int) Shift {
+	if len(s.Moves) <= n {
+		return s
+	}
+
+	last := s.Moves[n-1]
+	rest := Move{From: last.From, To: last.To}
+	for _, m := range s.Moves[n-1:] {
+		if m.From != last.From {
+			rest.From = others
+		}
+		if m.To != last.To {
+			rest.To = others
+		}
+		rest.Share = Rounded(min(1, rest.Share+m.Share))
+	}
+
+	s.Moves = append(slices.Clone(s.Moves[:n-1]), rest)
+	return s
+}
+
+// Rounded rounds a share, so that nodes get the same figures, and reports stay short.
+func Rounded(share float64) float64 {
+	const steps = 10000
+	return math.Round(steps*share) / steps
 }
 
 // Subject returns a text such as "www.example.com and 2 more names".

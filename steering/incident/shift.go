@@ -17,13 +17,14 @@ func shiftsOf(moved Report, shifted []Report) (list []shift.Shift) {
 	return list
 }
 
-// shorter returns a shift without its smallest gain or move. It returns nil if that leaves no move.
+// shorter returns a shift without its smallest gain, or with its smallest moves summed up. It returns nil if neither
+// is possible.
 func shorter(s shift.Shift) *shift.Shift {
 	switch {
 	case len(s.Gains) > len(s.Moves):
 		s.Gains = s.Gains[:len(s.Gains)-1]
 	case len(s.Moves) > 1:
-		s.Moves = s.Moves[:len(s.Moves)-1]
+		s = s.AtMost(len(s.Moves) - 1)
 	default:
 		return nil
 	}

@@ -182,13 +182,18 @@ func (m *moveCounter) countSettled(s *Snapshot, at situation, count func(before,
 
 		m.counting, m.countedAt = result, s.At
 		counted := s.At.Add(at.ahead).UTC().Truncate(time.Millisecond)
-		go func() { result <- reportsOf(count(before, after), on, counted) }()
+		failed := targetsAround(at.log, on)
+		go func() {
+			moved := count(before, after)
+			moved.Shifts = causedBy(failed, moved.Shifts, shiftsOfIncident)
+			result <- reportsOf(moved, on, counted)
+		}()
 	}
 }
 
-// reportsOf returns the reports on a count: one for each of the first shifts, and then one of the kind Moved.
+// reportsOf returns the reports on a count: one for each shift, and then one of the kind Moved.
 func reportsOf(moved dnsserver.Moved, on string, at time.Time) (list []incident.Report) {
-	for n, s := range moved.Shifts[:min(len(moved.Shifts), shiftsOfIncident)] {
+	for n, s := range moved.Shifts {
 		list = append(list, incident.Report{At: at, Kind: incident.Shifted, On: on, Number: uint64(n), Shift: &s})
 	}
 
@@ -218,7 +223,7 @@ func (m *moveCounter) views(s *Snapshot) (before, after *dnsserver.View) {
 		return before, after
 	case s.At.Sub(m.beganAt) < oneChange:
 		before = new(*s.View)
-		before.Verdicts = steering.Recall(s.View.Network, nil, nil)
+		before.Verdicts = s.View.Verdicts.SupposeCalm()
 		if anyGotWorse(before.Verdicts, s.View.Verdicts) {
 			return before, s.View
 		}

@@ -63,6 +63,20 @@ func TestWorse(t *testing.T) {
 	}
 }
 
+// The state of an uplink does not change when it loses its second family.
+func TestSecondFamilyIsWorse(t *testing.T) {
+	verdicts := func(four, six steering.State) *steering.Verdicts {
+		v := snapshot(t, nil).View.Verdicts
+		v.Uplinks[0].State, v.Uplinks[0].Families = steering.Down, &[2]steering.Verdict{{State: four}, {State: six}}
+		return v
+	}
+
+	one, both := verdicts(steering.Up, steering.Down), verdicts(steering.Down, steering.Down)
+	if !anyGotWorse(one, both) || anyGotWorse(both, one) {
+		t.Errorf("its failure is worse: %t; its recovery: %t", anyGotWorse(one, both), anyGotWorse(both, one))
+	}
+}
+
 // Moved clients are counted even if the outage was short, the report came before the verdict, or an earlier outage was counted just
 // before.
 func TestMovedIsCounted(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 const (
 	shiftsOfIncident = 3
 	shiftsOfStatus   = 20
+	movesOfShift     = 4
 	shiftsKept       = 10 * time.Second // while the verdicts lead to the same answers; zones and demand may change
 )
 
@@ -37,7 +38,7 @@ func (c *shiftCache) get(s *Snapshot, find func(*dnsserver.View, *steering.Verdi
 	defer c.mu.Unlock()
 
 	if c.of == nil || s.At.Sub(c.of.At) > shiftsKept || !choosesAlike(c.of.View, s.View) {
-		c.of, c.list = s, find(s.View, steering.Recall(s.View.Network, nil, nil))
+		c.of, c.list = s, find(s.View, s.View.Verdicts.SupposeCalm())
 	}
 	return c.list
 }
@@ -57,26 +58,45 @@ func (r *Recorder) Shifts() []shift.Shift {
 
 // shiftsOf returns the first of the present shifts that some open incidents have a part in.
 func (r *Recorder) shiftsOf(most int, open ...api.Incident) []shift.Shift {
-	failed := map[string]bool{}
-	for _, i := range open {
-		for _, name := range targetsOf(i) {
-			failed[name] = true
-		}
-	}
-
-	s := r.latest.Load()
+	failed, s := targetsOf(open...), r.latest.Load()
 	if len(failed) == 0 || s == nil || s.View.Verdicts == nil || r.opts.Shifts == nil {
 		return nil
 	}
-
-	list := util.Filter(r.shifts.get(s, r.opts.Shifts), func(found shift.Shift) bool {
-		return slices.ContainsFunc(found.Lost, func(name string) bool { return failed[name] })
-	})
-	return list[:min(len(list), most)]
+	return causedBy(failed, r.shifts.get(s, r.opts.Shifts), most)
 }
 
-// targetsOf returns the colos, addresses, hosts and sources that have failed or were drained in an incident.
-func targetsOf(i api.Incident) (names []string) {
+// causedBy returns the first shifts that some failed targets have a part in, in the form in which they are shown.
+func causedBy(failed map[string]bool, all []shift.Shift, most int) (list []shift.Shift) {
+	for _, s := range all {
+		if own, ok := s.CausedBy(failed); ok && len(list) < most {
+			list = append(list, own.AtMost(movesOfShift))
+		}
+	}
+	return list
+}
+
+// targetsAround returns the targets of the newest incident that has an event on a subject.
+func targetsAround(log *incident.Log, on string) map[string]bool {
+	for _, i := range log.Incidents {
+		if slices.ContainsFunc(i.Events, func(e incident.Event) bool { return e.On == on }) {
+			return targetsOf(shown(&i))
+		}
+	}
+	return nil
+}
+
+// targetsOf returns the colos, addresses, hosts and sources that have failed or were drained in some incidents.
+func targetsOf(incidents ...api.Incident) map[string]bool {
+	failed := map[string]bool{}
+	for _, i := range incidents {
+		for _, name := range targetsIn(i) {
+			failed[name] = true
+		}
+	}
+	return failed
+}
+
+func targetsIn(i api.Incident) (names []string) {
 	for _, e := range i.Events {
 		if kind := incident.Kind(e.Kind); kind == incident.Verdict || kind == incident.Override {
 			base, _ := cutLevel(strings.TrimPrefix(e.On, incident.PartialDrain))

@@ -17,6 +17,35 @@ func namesOf(list []shift.Shift) string {
 	return strings.Join(util.Map(list, func(s shift.Shift) string { return s.Name }), " ")
 }
 
+// awayFrom returns a shift with one move for each of some failed targets.
+func awayFrom(name string, failed ...string) shift.Shift {
+	s := shift.Shift{Name: name, Lost: failed}
+	for _, target := range failed {
+		s.Moves = append(s.Moves, shift.Move{From: target, Failed: []string{target}})
+	}
+	return s
+}
+
+// A count compares with the time before both failures. But the incident must not claim the moves of the other one.
+func TestCountedShiftsAreOfOneIncident(t *testing.T) {
+	well, failed := snapshot(t, nil), snapshot(t, nil, "lhr/northway", "nrt/transpac")
+	log := incident.Fold([]incident.Report{
+		{At: well.At.Add(-50 * time.Second), Kind: incident.Override, On: "colo:nrt", To: incident.Drained, Colo: "nrt"},
+		{At: well.At, Kind: incident.Verdict, On: "uplink:lhr/northway", To: "down"},
+	})
+
+	failed.View.Network = well.View.Network
+	m := moveCounter{before: well.View, after: failed.View, firstFailure: "uplink:lhr/northway", failedAt: well.At}
+	m.countSettled(failed, situation{log: log}, func(_, _ *dnsserver.View) dnsserver.Moved {
+		return dnsserver.Moved{Shifts: []shift.Shift{awayFrom("www", "nrt", "lhr"), awayFrom("asia", "nrt")}}
+	})
+
+	reports := <-m.counting
+	if s := reports[0].Shift; len(reports) != 2 || s.Name != "www" || len(s.Moves) != 1 || s.Moves[0].From != "lhr" {
+		t.Errorf("%d reports, the first with %+v", len(reports), s)
+	}
+}
+
 // An open incident has the present shifts in which it has a part, even if nobody has counted. An ended one has those
 // that were counted.
 func TestShiftsOfIncidents(t *testing.T) {
@@ -31,7 +60,7 @@ func TestShiftsOfIncidents(t *testing.T) {
 	up.At = up.At.Add(time.Minute)
 	counted := reportsOf(dnsserver.Moved{Total: 1, Shifts: []shift.Shift{{Name: "counted"}}}, down.On, s.At)
 
-	present := []shift.Shift{{Name: "www", Lost: []string{"lhr"}}, {Name: "pool", Lost: []string{"203.0.113.1"}}}
+	present := []shift.Shift{awayFrom("www", "lhr"), awayFrom("pool", "203.0.113.1")}
 
 	type reports = []incident.Report
 	for _, row := range []struct {
