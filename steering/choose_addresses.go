@@ -539,7 +539,9 @@ func (r *Reach) pickRecords(client *Client, v *Verdicts, c *Choice, accepted gra
 // takes the first run that has records left.
 func (r *Reach) findCandidates(client *Client, v *Verdicts, c *Choice, accepted gradeSet, s *search) {
 	minPosition, _ := r.overflow(client, v, c.Row)
-	key, overtaken := r.tieKey(client), r.overtakenPosition(client, c.Colo)
+	key := r.tieKey(client)
+	overtaken := r.overtakenPosition(client, c.Colo)
+
 	for i := 0; i < len(r.runs); {
 		from := i
 		to, grades, back := r.nextColo(client, from, v, accepted)
@@ -557,7 +559,8 @@ func (r *Reach) findCandidates(client *Client, v *Verdicts, c *Choice, accepted 
 		}
 
 		position := r.policy.position(client, colo)
-		if position < minPosition && colo != c.Colo || position >= overtaken {
+		isFull := position < minPosition && colo != c.Colo
+		if isFull || position >= overtaken {
 			continue
 		}
 

@@ -266,7 +266,10 @@ func (j *judge) excuseUplinks() {
 	copy(j.v.excuses, j.Before.excuses)
 	for u := range j.v.excuses {
 		e := &j.v.excuses[u]
-		e.unhealthy, e.broken = min(e.unhealthy, j.now), min(e.broken, j.now) // the clock may have been set back
+
+		// The clock may have been set back.
+		e.unhealthy = min(e.unhealthy, j.now)
+		e.broken = min(e.broken, j.now)
 		e.failed = min(e.failed, j.now)
 
 		// The report of an overload can arrive after the failures that it has caused.
@@ -526,7 +529,7 @@ func surprise(bad, n int, rate float64) float64 {
 type bar struct {
 	subnets  int
 	surprise float64
-	windows  int // in which the node has learned what is usual
+	windows  int // number of NELWindows that the node must have seen, to know the usual level
 }
 
 var (

@@ -62,9 +62,12 @@ func (d *Database) builtInFamilies() (names []string) {
 	return names
 }
 
+// builtInAreas returns the areas of the built-in map. It takes about 1 ms.
+func builtInAreas() ([]areas.Area, error) { return areas.ReadList(strings.NewReader(areasCSV)) }
+
 // openBuiltIn opens one family of the built-in map.
 func openBuiltIn(is4 bool) (*locator, error) {
-	list, err := areas.ReadList(strings.NewReader(areasCSV))
+	list, err := builtInAreas()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", builtInName, err)
 	}
@@ -139,18 +142,9 @@ func nameOfArea(city, country string) string {
 	return city + " (" + country + ")"
 }
 
-// nearestArea returns the area whose city is nearest to a location. It prefers those of a country.
-func nearestArea(list []areas.Area, at steering.Location, country steering.Country) areas.Area {
-	abroad := func(a areas.Area) int {
-		if a.Country == country.String() {
-			return 0
-		}
-		return 1
-	}
+// nearestArea returns the area whose city is nearest to a location.
+func nearestArea(list []areas.Area, at steering.Location) areas.Area {
 	return slices.MinFunc(list, func(a, b areas.Area) int {
-		if byCountry := cmp.Compare(abroad(a), abroad(b)); byCountry != 0 {
-			return byCountry
-		}
 		return cmp.Compare(at.Km(locationOf(a)), at.Km(locationOf(b)))
 	})
 }

@@ -54,9 +54,9 @@ func (r *regionBuilder) findLandmarks() {
 	}
 }
 
-// areasByCountry returns the areas of each country, and all of them under "". It takes about 1 ms.
+// areasByCountry returns the areas of each country, and all of them under "".
 func areasByCountry() map[string][]areas.Area {
-	list, _ := areas.ReadList(strings.NewReader(areasCSV)) // the list is part of the program
+	list, _ := builtInAreas() // the list is part of the program
 	of := map[string][]areas.Area{}
 	for _, a := range list {
 		of[a.Country] = append(of[a.Country], a)
@@ -84,7 +84,7 @@ func (m *Map) Name(regions ...*steering.Region) string {
 
 	var cities []string
 	for i := 0; i < len(all) && len(cities) < citiesInName; i++ {
-		area := nearestArea(all[i].nearby, all[i].at, all[i].in)
+		area := nearestArea(all[i].nearby, all[i].at)
 		cities = util.AppendNew(cities, cmp.Or(area.City, area.Country))
 	}
 	return strings.Join(cities, ", ")

@@ -251,7 +251,7 @@ func (r nelReport) failure(v *dnsserver.View, colo string) (evidence.Report, fat
 }
 
 // parseNEL returns the latest failure of each uplink and kind in an upload to a node in the given colo. If there is
-// none, the fate is that of the report that came nearest to counting.
+// none, it returns the reason for the report that passed the most tests.
 func parseNEL(body []byte, v *dnsserver.View, colo string) (reports []evidence.Report, f fate) {
 	var sent []nelReport
 	if json.Unmarshal(body, &sent) != nil {

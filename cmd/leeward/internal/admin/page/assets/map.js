@@ -31,7 +31,7 @@ export function mapCard(rrset) {
     h('div', { id: 'map', class: 'map' }, drawMap(flows?.flows ?? [], compare)),
     legend(compare),
     flows && flowsInWords(flows, before, compare),
-    h('p', { class: 'below' }, 'Map: Natural Earth. IP Geolocation by ',
+    h('p', { class: 'below' }, 'Map: Natural Earth, GeoNames. IP Geolocation by ',
       h('a', { href: 'https://db-ip.com', rel: 'noreferrer' }, 'DB-IP'), '.'))
 }
 
