@@ -57,7 +57,7 @@ func divided(regions *geo.Map, set *zones.Set) []dividedNames {
 	for zone := range set.Each() {
 		for s := range zone.SteeredSets() {
 			reach := s.Reach()
-			if s.Type != dns.TypeA || reach.InColos() || reach.ClientTraits()&steering.TraitLocation == 0 {
+			if s.Type != dns.TypeA || reach.InColos() || !followsDistance(reach) {
 				continue
 			}
 
@@ -74,6 +74,17 @@ func divided(regions *geo.Map, set *zones.Set) []dividedNames {
 	return slices.SortedFunc(maps.Values(groups), func(a, b dividedNames) int {
 		return cmp.Or(cmp.Compare(len(b.names), len(a.names)), a.names[0].Compare(b.names[0]))
 	})
+}
+
+// followsDistance reports whether distance alone decides which place of an RRset a client gets.
+func followsDistance(reach *steering.Reach) bool {
+	if reach.ClientTraits() != steering.TraitLocation { // pins add other traits
+		return false
+	}
+
+	p := reach.Policy()
+	_, _, bySender := reach.Needs()
+	return p.Count == 0 && p.Min < 2 && p.Spare == steering.SpareNone && !bySender
 }
 
 // placesOf returns the known places of an RRset's addresses.

@@ -22,6 +22,8 @@ func TestPlaceShares(t *testing.T) {
 	add("shop", "", germany, alsoGermany, california)
 	add("near", "", germany, alsoGermany)
 	add("private", "", germany, "192.168.1.1")
+	add("pinned", "; continent=EU:"+california, germany, california)
+	add("counted", "; count=2", germany, california)
 	add("both", "; policy=all", germany, california)
 
 	cfg, file := builtIn(t), filepath.Join(t.TempDir(), "zone")
