@@ -19,8 +19,8 @@ const (
 )
 
 // Shifts compares the answers of a view with those under earlier verdicts, and says where the clients went. The shift
-// with the most names comes first. Names outside colos are left out if all moved clients have one destination, such as
-// a standby. The work is limited, so the result may lack names that share their choices with few others.
+// with the most names comes first. A plain failover outside colos is left out, because all its clients go to the
+// standby. The work is limited, so the result may lack names that share their choices with few others.
 func (s *Server) Shifts(view *View, before *steering.Verdicts) []shift.Shift {
 	then := *view
 	then.Verdicts = before
@@ -38,7 +38,7 @@ func (s *Server) Shifts(view *View, before *steering.Verdicts) []shift.Shift {
 		reach := group.reach
 		sum := w.sumFlows(&Flows{Compared: true}, reach)
 		choices += sum.choices
-		found, regions := sum.shift(reach)
+		found, regions := sum.shift()
 		if len(found.Moves) == 0 {
 			continue
 		}
@@ -81,7 +81,7 @@ func (w *comparison) mayShift() []alikeSets {
 	groups := map[string]alikeSets{}
 	for reach, sets := range w.sets {
 		mayMove := w.isAffected(reach) || w.now.Verdicts.Sliced()
-		if mayMove && (reach.InColos() || len(reach.Runs()) > 2) && w.knowsPlacesBefore(reach) {
+		if mayMove && !isPlainFailover(reach) && w.knowsPlacesBefore(reach) {
 			key := w.choiceKey(reach)
 			groups[key] = alikeSets{reach, key, append(groups[key].sets, sets...)}
 		}
@@ -96,6 +96,11 @@ func (w *comparison) mayShift() []alikeSets {
 	return slices.SortedFunc(maps.Values(groups), func(a, b alikeSets) int {
 		return cmp.Or(outside(a)-outside(b), len(b.sets)-len(a.sets), strings.Compare(a.key, b.key))
 	})
+}
+
+// isPlainFailover reports whether an RRset is outside colos, and all its clients use one server at a time.
+func isPlainFailover(reach *steering.Reach) bool {
+	return !reach.InColos() && reach.Policy().Kind == steering.PolicyFailover && reach.ClientTraits() == 0
 }
 
 // knowsPlacesBefore reports whether the earlier verdicts say where the addresses of an RRset are, if that matters.
@@ -130,7 +135,7 @@ func (w *comparison) choiceKey(reach *steering.Reach) string {
 type route struct{ from, to string }
 
 // shift sums up the flows that have moved, without names and cities. It also returns the clients of each move.
-func (w *flowSum) shift(reach *steering.Reach) (s shift.Shift, clients map[route]*movedClients) {
+func (w *flowSum) shift() (s shift.Shift, clients map[route]*movedClients) {
 	s.Queries = w.flows.MovedDemand > 0
 	shareOf := func(addresses, demand float64) float64 {
 		if s.Queries {
@@ -140,29 +145,21 @@ func (w *flowSum) shift(reach *steering.Reach) (s shift.Shift, clients map[route
 	}
 
 	clients = map[route]*movedClients{}
-	moves := map[route]shift.Move{}
 	for i, f := range w.flows.Flows {
 		if f.Before.isSamePlace(f.Now) {
 			continue
 		}
 
-		left, reached := onlyIn(*f.Before, f.Now), onlyIn(f.Now, *f.Before)
 		r, part := routeOf(*f.Before, f.Now)
 		if clients[r] == nil {
 			clients[r] = &movedClients{regions: map[*steering.Region]float64{}}
 		}
 		clients[r].add(w.regions[i], part*f.DemandShare, part*f.ClientShare)
-
-		m := moves[r]
-		m.Failed = util.AppendNew(m.Failed, w.failedAmong(reach, left)...)
-		m.Reached = util.AppendNew(m.Reached, reached...)
-		moves[r] = m
 	}
 
-	for r, m := range moves {
-		m.From, m.To, m.Share = r.from, r.to, shareOf(clients[r].share, clients[r].demand)
-		if m.Share > 0 {
-			s.Moves = append(s.Moves, m)
+	for r, c := range clients {
+		if share := shareOf(c.share, c.demand); share > 0 {
+			s.Moves = append(s.Moves, shift.Move{From: r.from, To: r.to, Share: share})
 		}
 	}
 	slices.SortFunc(s.Moves, func(a, b shift.Move) int {
@@ -172,15 +169,11 @@ func (w *flowSum) shift(reach *steering.Reach) (s shift.Shift, clients map[route
 	s.Gains = []shift.Gain{}
 	for _, c := range w.flows.Colos {
 		g := shift.Gain{Target: c.Name, Before: shareOf(c.Before, c.BeforeDemand), After: shareOf(c.Now, c.NowDemand)}
-		if g.After > g.Before {
+		if g.IsVisible() {
 			s.Gains = append(s.Gains, g)
 		}
 	}
 	slices.SortStableFunc(s.Gains, func(a, b shift.Gain) int { return cmp.Compare(b.After-b.Before, a.After-a.Before) })
-
-	if !reach.InColos() && len(s.Gains) < 2 {
-		return shift.Shift{}, nil
-	}
 	return s, clients
 }
 
@@ -208,28 +201,6 @@ func onlyIn(a, b FlowEnd) []string {
 	return list
 }
 
-// failedAmong returns those of some targets that have an address out of service, and their colos.
-func (w *flowSum) failedAmong(reach *steering.Reach, targets []string) (list []string) {
-	for _, run := range reach.Runs() {
-		if w.now.Verdicts.On(reach, run).Usable() {
-			continue
-		}
-		if names := w.namesOf(reach, run); slices.Contains(targets, names[0]) {
-			list = util.AppendNew(list, names...)
-		}
-	}
-	return list
-}
-
-// namesOf returns the name of a run's target, and then that of its colo if it has one.
-func (w *flowSum) namesOf(reach *steering.Reach, run steering.Run) []string {
-	target := reach.NameOf(w.now.Network, run.Colo)
-	if colo := w.now.Network.ColoName(run.Uplink); colo != "" {
-		return []string{target, colo}
-	}
-	return []string{target}
-}
-
 // joinTargets joins the first of some targets, and counts the others.
 func joinTargets(names []string) string {
 	const most = 3
@@ -242,12 +213,18 @@ func joinTargets(names []string) string {
 // lost returns the targets of an RRset that are out of service or have lost clients, and their colos.
 func (w *flowSum) lost(reach *steering.Reach) (list []string) {
 	const rounding = 1e-9
+	n := w.now.Network
 	for _, run := range reach.Runs() {
-		names := w.namesOf(reach, run)
-		at, hasClients := w.colos[names[0]]
+		name := reach.NameOf(n, run.Colo)
+		at, hasClients := w.colos[name]
 		shrank := hasClients && w.flows.Colos[at].Now < w.flows.Colos[at].Before-rounding
-		if shrank || !w.now.Verdicts.On(reach, run).Usable() {
-			list = util.AppendNew(list, names...)
+		if !shrank && w.now.Verdicts.On(reach, run).Usable() {
+			continue
+		}
+
+		list = util.AppendNew(list, name)
+		if colo := n.ColoName(run.Uplink); colo != "" {
+			list = util.AppendNew(list, colo)
 		}
 	}
 	return list

@@ -642,6 +642,31 @@ func (v *Verdicts) SupposeCalm() *Verdicts {
 	return w.finish(v.network, input, nil)
 }
 
+// SupposeTroubleOf returns v with the trouble that other verdicts on the same network have in some targets. Targets are
+// the names of colos, addresses, hosts and sources.
+func (v *Verdicts) SupposeTroubleOf(other *Verdicts, targets map[string]bool) *Verdicts {
+	w := *v
+	w.Uplinks = slices.Clone(v.Uplinks)
+	for u := range w.Uplinks {
+		if targets[v.network.ColoName(UplinkIndex(u))] {
+			w.Uplinks[u] = other.Uplinks[u]
+		}
+	}
+
+	var troubled []ServiceVerdict
+	replaced := map[TargetID]bool{}
+	for s := range other.TroubledServices() {
+		if targets[s.Label()] || targets[s.Source()] || targets[v.network.ColoName(s.Uplink)] {
+			troubled = append(troubled, *s)
+			replaced[s.ID] = true
+		}
+	}
+
+	w.Services = util.Filter(v.Services, func(s ServiceVerdict) bool { return !replaced[s.ID] })
+	w.addServices(troubled)
+	return w.Suppose(nil, nil)
+}
+
 // Returning returns the verdicts as they would be if an operator sent back the clients of all names with return=manual.
 func (v *Verdicts) Returning() *Verdicts {
 	w := *v

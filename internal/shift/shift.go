@@ -27,9 +27,6 @@ type Move struct {
 	To     string  `json:"to"`     // the same, "fallback" or "nothing"; followed by " (down)" if it is not healthy
 	Share  float64 `json:"share"`  // 0 to 1
 	Cities string  `json:"cities"` // near most of these clients, such as "Tokyo, Seoul"; "": everywhere, or not known
-
-	Failed  []string `json:"-"` // the targets in From that are out of service, and their colos
-	Reached []string `json:"-"` // the targets in To
 }
 
 // Gain describes a colo, address or host that got more clients.
@@ -37,21 +34,6 @@ type Gain struct {
 	Target string  `json:"target"`
 	Before float64 `json:"before"` // its share before, 0 to 1
 	After  float64 `json:"after"`  // its share with the moved clients, 0 to 1
-}
-
-// CausedBy returns the shift without the moves that are due to other failures than that of some targets. It returns
-// false if these targets have no part in it. A move away from a healthy target stays, because any failure can overfill
-// a colo.
-func (s Shift) CausedBy(failed map[string]bool) (Shift, bool) {
-	hasFailed := func(target string) bool { return failed[target] }
-	s.Moves = util.Filter(s.Moves, func(m Move) bool {
-		return len(m.Failed) == 0 || slices.ContainsFunc(m.Failed, hasFailed)
-	})
-
-	s.Gains = util.NotNil(util.Filter(s.Gains, func(g Gain) bool {
-		return slices.ContainsFunc(s.Moves, func(m Move) bool { return slices.Contains(m.Reached, g.Target) })
-	}))
-	return s, len(s.Moves) > 0 && slices.ContainsFunc(s.Lost, hasFailed)
 }
 
 // others stands for the different targets of moves that are summed up.
@@ -131,6 +113,9 @@ func (m Move) String() string {
 func (g Gain) String() string {
 	return fmt.Sprintf("%s went from %s to %s", g.Target, percent(g.Before), percent(g.After))
 }
+
+// IsVisible reports whether the text of a gain has two different figures.
+func (g Gain) IsVisible() bool { return g.After > g.Before && percent(g.After) != percent(g.Before) }
 
 // percent rounds as the console does.
 func percent(share float64) string {

@@ -2,42 +2,10 @@ package shift
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 )
 
-// move returns a move of a tenth of the clients. A colo in upper case has failed.
-func move(from, to string) Move {
-	m := Move{From: from, To: to, Share: 0.1, Reached: []string{to}}
-	if from == strings.ToUpper(from) {
-		m.Failed = []string{from}
-	}
-	return m
-}
-
-func TestCausedBy(t *testing.T) {
-	s := Shift{
-		Moves: []Move{move("IAD", "sjc"), move("NRT", "sin"), move("sjc", "ams")},
-		Gains: []Gain{{Target: "sjc"}, {Target: "sin"}, {Target: "ams"}},
-		Lost:  []string{"IAD", "NRT"},
-	}
-	for failed, want := range map[string]string{
-		"IAD": "[10 % IAD → sjc 10 % sjc → ams] sjc ams",
-		"NRT": "[10 % NRT → sin 10 % sjc → ams] sin ams",
-		"LHR": "",
-	} {
-		got := ""
-		if own, ok := s.CausedBy(map[string]bool{failed: true}); ok {
-			got = fmt.Sprint(own.Moves)
-			for _, g := range own.Gains {
-				got += " " + g.Target
-			}
-		}
-		if got != want {
-			t.Errorf("%s: got %q, want %q", failed, got, want)
-		}
-	}
-}
+func move(from, to string) Move { return Move{From: from, To: to, Share: 0.1} }
 
 // The shares of the moves add up to the same sum, however few are shown.
 func TestAtMost(t *testing.T) {
@@ -49,6 +17,20 @@ func TestAtMost(t *testing.T) {
 	} {
 		if got := fmt.Sprint(s.AtMost(n).Moves); got != want {
 			t.Errorf("at most %d: got %s, want %s", n, got, want)
+		}
+	}
+}
+
+func TestGainIsVisible(t *testing.T) {
+	for gain, want := range map[Gain]bool{
+		{Before: 0.25, After: 0.253}:   false,
+		{Before: 0.25, After: 0.26}:    true,
+		{Before: 0.035, After: 0.0352}: false,
+		{Before: 0, After: 0.0002}:     true,
+		{Before: 0.3, After: 0.2}:      false,
+	} {
+		if gain.IsVisible() != want {
+			t.Errorf("%s: visible: %t", gain, !want)
 		}
 	}
 }

@@ -180,20 +180,19 @@ func (m *moveCounter) countSettled(s *Snapshot, at situation, count func(before,
 			return
 		}
 
+		if others := targetsBeside(at.log, on); len(others) > 0 { // their clients are not this incident's
+			before.Verdicts = before.Verdicts.SupposeTroubleOf(after.Verdicts, others)
+		}
+
 		m.counting, m.countedAt = result, s.At
 		counted := s.At.Add(at.ahead).UTC().Truncate(time.Millisecond)
-		failed := targetsAround(at.log, on)
-		go func() {
-			moved := count(before, after)
-			moved.Shifts = causedBy(failed, moved.Shifts, shiftsOfIncident)
-			result <- reportsOf(moved, on, counted)
-		}()
+		go func() { result <- reportsOf(count(before, after), on, counted) }()
 	}
 }
 
-// reportsOf returns the reports on a count: one for each shift, and then one of the kind Moved.
+// reportsOf returns the reports on a count: one for each of the first shifts, and then one of the kind Moved.
 func reportsOf(moved dnsserver.Moved, on string, at time.Time) (list []incident.Report) {
-	for n, s := range moved.Shifts {
+	for n, s := range firstShifts(moved.Shifts, shiftsOfIncident) {
 		list = append(list, incident.Report{At: at, Kind: incident.Shifted, On: on, Number: uint64(n), Shift: &s})
 	}
 

@@ -229,7 +229,7 @@ func (r *Recorder) withEffects(list []api.Incident) []api.Incident {
 	for at, i := range list {
 		if i.State == "open" && r.opts.Effects != nil {
 			list[at].Effect = effectOf(i, report())
-			list[at].Shifts = r.shiftsOf(shiftsOfIncident, i)
+			list[at].Shifts = r.shiftsOf(targetsOf(i), shiftsOfIncident)
 		}
 	}
 	return list

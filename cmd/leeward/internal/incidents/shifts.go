@@ -1,6 +1,7 @@
 package incidents
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -14,7 +15,7 @@ import (
 	"leeward/steering/incident"
 )
 
-// An open incident shows where the clients are now, compared with a time without failures and drains. Each node
+// An open incident shows where the clients are now, compared with a time without its failures and drains. Each node
 // computes that from its own view. So it is right after a second failure or a restart, and a message need not wait for
 // a count. An ended incident shows what a node has counted and reported, see moveCounter.
 
@@ -23,24 +24,54 @@ const (
 	shiftsOfStatus   = 20
 	movesOfShift     = 4
 	shiftsKept       = 10 * time.Second // while the verdicts lead to the same answers; zones and demand may change
+	mostComparisons  = 8                // in that time; further incidents show the result of all failures
 )
+
+// targetSet is a set of colos, addresses, hosts and sources, by name.
+type targetSet map[string]bool
+
+// without returns the targets that another set lacks.
+func (t targetSet) without(other targetSet) targetSet {
+	rest := maps.Clone(t)
+	maps.DeleteFunc(rest, func(name string, _ bool) bool { return other[name] })
+	return rest
+}
+
+// havePartIn reports whether any of the targets is out of service in a shift, or has lost clients.
+func (t targetSet) havePartIn(s shift.Shift) bool {
+	return slices.ContainsFunc(s.Lost, func(name string) bool { return t[name] })
+}
+
+// shiftFinder is the type of Options.Shifts.
+type shiftFinder = func(*dnsserver.View, *steering.Verdicts) []shift.Shift
 
 // shiftCache has the present shifts of all names.
 type shiftCache struct {
-	mu   sync.Mutex
-	of   *Snapshot
-	list []shift.Shift
+	mu    sync.Mutex
+	of    *Snapshot
+	lists map[string][]shift.Shift // by the targets whose trouble does not count
 }
 
-// get returns the shifts in a snapshot.
-func (c *shiftCache) get(s *Snapshot, find func(*dnsserver.View, *steering.Verdicts) []shift.Shift) []shift.Shift {
+// get returns the shifts in a snapshot, compared with a time in which only some targets were in trouble.
+func (c *shiftCache) get(s *Snapshot, before targetSet, find shiftFinder) []shift.Shift {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	if c.of == nil || s.At.Sub(c.of.At) > shiftsKept || !choosesAlike(c.of.View, s.View) {
-		c.of, c.list = s, find(s.View, s.View.Verdicts.SupposeCalm())
+		c.of, c.lists = s, map[string][]shift.Shift{"": find(s.View, s.View.Verdicts.SupposeCalm())}
 	}
-	return c.list
+
+	key := strings.Join(slices.Sorted(maps.Keys(before)), "\n")
+	if list, known := c.lists[key]; known {
+		return list
+	}
+	if len(c.lists) >= mostComparisons || !slices.ContainsFunc(c.lists[""], before.havePartIn) {
+		return c.lists[""]
+	}
+
+	now := s.View.Verdicts
+	c.lists[key] = find(s.View, now.SupposeCalm().SupposeTroubleOf(now, before))
+	return c.lists[key]
 }
 
 func choosesAlike(a, b *dnsserver.View) bool {
@@ -52,61 +83,64 @@ func choosesAlike(a, b *dnsserver.View) bool {
 
 // Shifts returns where the clients of the open incidents are now.
 func (r *Recorder) Shifts() []shift.Shift {
-	open := util.Map(r.Log().Open(), func(i incident.Incident) api.Incident { return shown(&i) })
-	return r.shiftsOf(shiftsOfStatus, open...)
+	return r.shiftsOf(openTargets(r.Log()), shiftsOfStatus)
 }
 
-// shiftsOf returns the first of the present shifts that some open incidents have a part in.
-func (r *Recorder) shiftsOf(most int, open ...api.Incident) []shift.Shift {
-	failed, s := targetsOf(open...), r.latest.Load()
-	if len(failed) == 0 || s == nil || s.View.Verdicts == nil || r.opts.Shifts == nil {
+// shiftsOf returns the first of the present shifts that are due to some targets, and not to other open incidents.
+func (r *Recorder) shiftsOf(own targetSet, most int) []shift.Shift {
+	s := r.latest.Load()
+	if len(own) == 0 || s == nil || s.View.Verdicts == nil || r.opts.Shifts == nil {
 		return nil
 	}
-	return causedBy(failed, r.shifts.get(s, r.opts.Shifts), most)
-}
-
-// causedBy returns the first shifts that some failed targets have a part in, in the form in which they are shown.
-func causedBy(failed map[string]bool, all []shift.Shift, most int) (list []shift.Shift) {
-	for _, s := range all {
-		if own, ok := s.CausedBy(failed); ok && len(list) < most {
-			list = append(list, own.AtMost(movesOfShift))
-		}
+	if !slices.ContainsFunc(r.shifts.get(s, nil, r.opts.Shifts), own.havePartIn) {
+		return nil
 	}
-	return list
+
+	others := openTargets(r.Log()).without(own)
+	return firstShifts(util.Filter(r.shifts.get(s, others, r.opts.Shifts), own.havePartIn), most)
 }
 
-// targetsAround returns the targets of the newest incident that has an event on a subject.
-func targetsAround(log *incident.Log, on string) map[string]bool {
+// firstShifts returns the first of some shifts, in the form in which they are shown.
+func firstShifts(all []shift.Shift, most int) []shift.Shift {
+	return util.Map(all[:min(len(all), most)], func(s shift.Shift) shift.Shift { return s.AtMost(movesOfShift) })
+}
+
+// openTargets returns the targets of all open incidents.
+func openTargets(log *incident.Log) targetSet {
+	all := targetSet{}
+	for _, i := range log.Open() {
+		maps.Copy(all, targetsOf(shown(&i)))
+	}
+	return all
+}
+
+// targetsBeside returns the targets that only other open incidents have than the newest with an event on a subject.
+func targetsBeside(log *incident.Log, on string) targetSet {
 	for _, i := range log.Incidents {
 		if slices.ContainsFunc(i.Events, func(e incident.Event) bool { return e.On == on }) {
-			return targetsOf(shown(&i))
+			return openTargets(log).without(targetsOf(shown(&i)))
 		}
 	}
 	return nil
 }
 
-// targetsOf returns the colos, addresses, hosts and sources that have failed or were drained in some incidents.
-func targetsOf(incidents ...api.Incident) map[string]bool {
-	failed := map[string]bool{}
-	for _, i := range incidents {
-		for _, name := range targetsIn(i) {
-			failed[name] = true
-		}
-	}
-	return failed
-}
-
-func targetsIn(i api.Incident) (names []string) {
+// targetsOf returns the targets that have failed or were drained in an incident.
+func targetsOf(i api.Incident) targetSet {
+	found := targetSet{}
 	for _, e := range i.Events {
 		if kind := incident.Kind(e.Kind); kind == incident.Verdict || kind == incident.Override {
 			base, _ := cutLevel(strings.TrimPrefix(e.On, incident.PartialDrain))
 			_, name, _ := strings.Cut(base, ":")
-			names = append(names, name)
+			found[name] = true
 		}
 	}
-
-	if names == nil || strings.HasPrefix(i.Cause.Name, incident.SkippedDrain) {
+	if len(found) == 0 || strings.HasPrefix(i.Cause.Name, incident.SkippedDrain) {
 		return nil
 	}
-	return append(names, i.Colos...)
+
+	for _, colo := range i.Colos {
+		found[colo] = true
+	}
+	delete(found, "") // it would match every address outside colos
+	return found
 }

@@ -1,6 +1,8 @@
 package incidents
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,32 +19,47 @@ func namesOf(list []shift.Shift) string {
 	return strings.Join(util.Map(list, func(s shift.Shift) string { return s.Name }), " ")
 }
 
-// awayFrom returns a shift with one move for each of some failed targets.
-func awayFrom(name string, failed ...string) shift.Shift {
-	s := shift.Shift{Name: name, Lost: failed}
-	for _, target := range failed {
-		s.Moves = append(s.Moves, shift.Move{From: target, Failed: []string{target}})
+// unusable lists the uplinks that are out of service.
+func unusable(n *steering.Network, v *steering.Verdicts) (names []string) {
+	for u := range v.Uplinks {
+		if !v.Uplinks[u].Usable() {
+			names = append(names, n.UplinkName(steering.UplinkIndex(u)))
+		}
 	}
-	return s
+	return names
 }
 
-// A count compares with the time before both failures. But the incident must not claim the moves of the other one.
-func TestCountedShiftsAreOfOneIncident(t *testing.T) {
+// If two incidents overlap, each compares with a time in which only the other one had happened.
+func TestIncidentsShowTheirOwnShifts(t *testing.T) {
 	well, failed := snapshot(t, nil), snapshot(t, nil, "lhr/northway", "nrt/transpac")
+	n := well.View.Network
+	failed.View.Network = n
 	log := incident.Fold([]incident.Report{
-		{At: well.At.Add(-50 * time.Second), Kind: incident.Override, On: "colo:nrt", To: incident.Drained, Colo: "nrt"},
+		{At: well.At.Add(-50 * time.Second), Kind: incident.Override, On: "colo:nrt", To: incident.Drained},
 		{At: well.At, Kind: incident.Verdict, On: "uplink:lhr/northway", To: "down"},
 	})
 
-	failed.View.Network = well.View.Network
 	m := moveCounter{before: well.View, after: failed.View, firstFailure: "uplink:lhr/northway", failedAt: well.At}
-	m.countSettled(failed, situation{log: log}, func(_, _ *dnsserver.View) dnsserver.Moved {
-		return dnsserver.Moved{Shifts: []shift.Shift{awayFrom("www", "nrt", "lhr"), awayFrom("asia", "nrt")}}
+	m.countSettled(failed, situation{log: log}, func(before, _ *dnsserver.View) dnsserver.Moved {
+		return dnsserver.Moved{Names: unusable(n, before.Verdicts)}
 	})
+	if got := strings.Join((<-m.counting)[0].Names, " "); got != "nrt/transpac" {
+		t.Errorf("the count begins with the failure of %q", got)
+	}
 
-	reports := <-m.counting
-	if s := reports[0].Shift; len(reports) != 2 || s.Name != "www" || len(s.Moves) != 1 || s.Moves[0].From != "lhr" {
-		t.Errorf("%d reports, the first with %+v", len(reports), s)
+	r := New(Options{
+		Effects: func() *effect.Report { return effect.Of(effect.Facts{}) },
+		Shifts: func(_ *dnsserver.View, before *steering.Verdicts) []shift.Shift {
+			return []shift.Shift{{Name: fmt.Sprint(unusable(n, before)), Lost: []string{"lhr", "nrt"}}}
+		},
+	})
+	r.latest.Store(failed)
+	r.log.Store(log)
+
+	open := r.Newest().Incidents
+	got := namesOf(slices.Concat(open[0].Shifts, open[1].Shifts, r.Shifts()))
+	if want := "[nrt/transpac] [lhr/northway] []"; got != want {
+		t.Errorf("the incidents and the status compare with %s, want %s", got, want)
 	}
 }
 
@@ -60,7 +77,7 @@ func TestShiftsOfIncidents(t *testing.T) {
 	up.At = up.At.Add(time.Minute)
 	counted := reportsOf(dnsserver.Moved{Total: 1, Shifts: []shift.Shift{{Name: "counted"}}}, down.On, s.At)
 
-	present := []shift.Shift{awayFrom("www", "lhr"), awayFrom("pool", "203.0.113.1")}
+	present := []shift.Shift{{Name: "www", Lost: []string{"lhr"}}, {Name: "pool", Lost: []string{"203.0.113.1"}}}
 
 	type reports = []incident.Report
 	for _, row := range []struct {
@@ -109,7 +126,7 @@ func TestShiftCache(t *testing.T) {
 		searches bool
 	}{{first.View, 0, true}, {&same, time.Second, false}, {&second, time.Second, true}, {&second, time.Minute, true}} {
 		searched := false
-		c.get(&Snapshot{At: first.At.Add(row.after), View: row.view},
+		c.get(&Snapshot{At: first.At.Add(row.after), View: row.view}, nil,
 			func(*dnsserver.View, *steering.Verdicts) []shift.Shift {
 				searched = true
 				return nil

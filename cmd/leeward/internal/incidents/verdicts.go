@@ -255,8 +255,8 @@ func (k *keptClients) anyOn(u steering.UplinkIndex, view *dnsserver.View, now ti
 	return k.on[u]
 }
 
-// resultOfCuts says what has happened to the clients of some cuts of one uplink, and whether all were moved. The
-// destination is that of the first cut.
+// resultOfCuts says what has happened to the clients of some cuts of one uplink, and whether all were moved. It names
+// the alternative of the first cut, which a policy need not choose.
 func (s *Snapshot) resultOfCuts(cuts []*evidence.Cut, at situation) (result string, moved bool) {
 	over := util.Count(cuts, func(c *evidence.Cut) bool { return c.OverLimit })
 	switch {
@@ -272,7 +272,7 @@ func (s *Snapshot) resultOfCuts(cuts []*evidence.Cut, at situation) (result stri
 	if to == steering.NoUplink {
 		return "no other uplink is left for these clients", false
 	}
-	return "clients are moved to " + s.View.Network.UplinkName(to), true
+	return "clients are moved (that network's nearest other uplink was " + s.View.Network.UplinkName(to) + ")", true
 }
 
 // cutReports returns the state of an uplink with cuts, and a revision if the log has other networks. Revisions become

@@ -90,7 +90,7 @@ func (w *cutWorld) expect(reports int, words string) {
 
 const (
 	cutReason  = ": in AS64500, 7 of 8 subnets fail (script); "
-	movedToAms = "clients are moved to ams/eastlink"
+	movedToAms = "clients are moved (that network's nearest other uplink was ams/eastlink)"
 )
 
 func TestCutWithoutAlternative(t *testing.T) {
