@@ -181,13 +181,13 @@ func (l *Log) awaitComparison(ctx context.Context) error {
 	})
 	s.awaitAll(ctx, members, s.started.Add(learnTime))
 
-	living := l.living()
 	l.mu.Lock()
 	elected := s.elected
 	l.mu.Unlock()
-	isLiving := func(name string) bool { return slices.Contains(living, name) }
-	s.awaitAll(ctx, util.Filter(members, isLiving), elected.Add(learnTime))
+	livingMembers := util.Filter(l.living(), func(name string) bool { return slices.Contains(members, name) })
+	s.awaitAll(ctx, livingMembers, elected.Add(learnTime))
 
+	living := l.living() // more may have appeared
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if slices.ContainsFunc(living, func(name string) bool { return s.ahead[name] }) {
