@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -239,20 +240,25 @@ func (b *detourBuilder) variantOf(v variant) uint32 {
 }
 
 // measuredOrder returns the order of colos after applying measurements, or nil if they change nothing. staying is the
-// number of colos at the front that keep their positions.
+// number of colos at the front that keep their positions. The measured colos stand together, where the first of them
+// was. So no other colo gets before the nearest one, although nothing shows that it is faster.
 func measuredOrder(plain []steering.ColoIndex, staying int, all []steering.Faster) []steering.ColoIndex {
 	at := slices.IndexFunc(all, func(f steering.Faster) bool { return len(plain) > 0 && f.Nearest == plain[0] })
 	if at < 0 {
 		return nil
 	}
 
-	var ranks []measurement
-	for i, colo := range all[at].Order {
-		ranks = append(ranks, measurement{float32(i), colo})
+	faster, others := all[at].Order, plain[staying:]
+	isMeasured := func(c steering.ColoIndex) bool { return slices.Contains(faster, c) }
+	first := slices.IndexFunc(others, isMeasured)
+	if first < 0 {
+		return nil
 	}
 
-	order := slices.Clone(plain)
-	if reorder(order[staying:], ranks); slices.Equal(order, plain) {
+	measured := util.Filter(faster, func(c steering.ColoIndex) bool { return slices.Contains(others, c) })
+	later := slices.DeleteFunc(slices.Clone(others[first:]), isMeasured)
+	order := slices.Concat(plain[:staying+first], measured, later)
+	if slices.Equal(order, plain) {
 		return nil
 	}
 	return order

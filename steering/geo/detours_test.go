@@ -32,7 +32,8 @@ func TestDetoured(t *testing.T) {
 	d := steering.Detours{
 		Networks: map[steering.ClientNetwork]steering.Detour{
 			of("20.0.0.1"): avoid(0), of("20.1.0.1"): avoid(1), of("2a00:2::1"): avoid(2),
-			of("20.2.0.1"): {Faster: []steering.Faster{{Nearest: ams, Order: []steering.ColoIndex{iad, lhr, ams}}}},
+			of("2a00:3::1"): {Faster: []steering.Faster{{Nearest: ams, Order: []steering.ColoIndex{iad, ams}}}},
+			of("20.2.0.1"):  {Faster: []steering.Faster{{Nearest: ams, Order: []steering.ColoIndex{iad, lhr, ams}}}},
 		},
 		Resolvers: map[netip.Prefix]steering.ClientNetwork{
 			netip.MustParsePrefix("20.1.64.0/24"): of("20.0.0.1"), netip.MustParsePrefix("2a00:3:4::/48"): of("20.1.0.1"),
@@ -54,6 +55,7 @@ func TestDetoured(t *testing.T) {
 		"20.1.64.53":  "[0 1 2] [{0 0}]", // a resolver
 		"2a00:3:4::1": "[0 1 2] [{1 0}]",
 		"2a00:2:9::1": "[0 1 2] [{2 0}]",
+		"2a00:3::1":   "[2 0 1] []",                                   // lhr is not faster, and stays behind ams
 		"20.2.0.1":    "[2 1 0] []",                                   // measured
 		"20.2.16.1":   "[2 1 0] []",                                   // the nets file gives only a location
 		"20.2.8.1":    "[0 2 1] []",                                   // the nets file comes first
