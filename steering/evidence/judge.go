@@ -90,11 +90,14 @@ func Judge(f Facts) *Verdicts {
 
 // recall merges this node's earlier decisions with those of other nodes, and drops the decisions that no longer matter.
 // It also ends each Overtake whose faster colo is full.
+//
+// A cut that a failure for all clients explains is dropped. One by NEL is only ended, because the path may be broken as
+// well, and reports with a changed address can bring back only a cut that is remembered.
 func (j *judge) recall() {
 	j.decisions = make([]decision, 0, len(j.Before.decisions))
 	j.positions = make(map[subject]int, len(j.Before.decisions))
 	matters := func(d *decision) bool {
-		if d.kind == kindScript && j.explained(d) {
+		if d.kind == kindScript && d.source != NEL && j.explained(d) {
 			return false
 		}
 		return j.now < d.end().add(max(d.memory(), j.Ramp)) && max(d.confirmed, d.ended) <= j.now.add(2*MaxSkew)
@@ -116,7 +119,9 @@ func (j *judge) recall() {
 	}
 
 	for _, d := range j.decisions {
-		if d.kind == kindLatency && d.holds(j.now) && j.full(d.index) {
+		isFull := d.kind == kindLatency && j.full(d.index)
+		isExplained := d.kind == kindScript && j.explained(&d)
+		if d.holds(j.now) && (isFull || isExplained) {
 			j.end(d)
 		}
 	}

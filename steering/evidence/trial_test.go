@@ -31,6 +31,16 @@ func TestReviewCuts(t *testing.T) {
 			c.rate = 2
 			w.await(minute, byNEL)
 		},
+		"a short failure of the uplink ends a new cut, and a changed address brings it back": func(w *world) {
+			c := w.cutByNEL(200, 2)
+			c.rate, w.step = 0, 5*second
+			w.health.Uplinks[ams].State = steering.Down
+			w.await(2*minute, "")
+			w.health.Uplinks[ams] = steering.Verdict{}
+			w.keeps(NELGrace, "")
+			c.rate = 2
+			w.await(minute, byNEL)
+		},
 		"a changed address cuts no path with a clean record": func(w *world) {
 			w.step = 5 * second
 			w.keeps(10*minute, "")
