@@ -35,7 +35,8 @@ clients reach another colo faster than their nearest. FAILING counts subnets or 
 STATE is moved, returning (the cut is ending), reported (beacon.mode is report, so answers do not change), or
 over-limit (not moved, because too many clients are moved already).
 Names with return=manual never move, so STATE can also be partly moved.
-A cut is on trial while some clients are sent back, to show whether the uplink still fails.`,
+A cut is on trial while some clients are sent back, to show whether the uplink still fails.
+An overtake is suspended while no faster colo is in service.`,
 		Example: `  leeward beacon status
   leeward beacon status --json | jq -r '.cuts[].clients.network'`,
 		Args: noArgs,

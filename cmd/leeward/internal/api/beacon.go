@@ -69,6 +69,7 @@ const (
 	DetourReturning = "returning"
 	DetourReported  = "reported"
 	DetourOverLimit = "over-limit"
+	DetourSuspended = "suspended"
 )
 
 // Overtake says that some clients of a network reach another colo faster than their nearest.
@@ -76,7 +77,7 @@ type Overtake struct {
 	Clients ClientNetwork `json:"clients"`
 	Nearest string        `json:"nearest"` // first colo of these clients in the client map
 	Order   []RoundTrip   `json:"order"`   // measured colos, the preferred one first
-	State   string        `json:"state"`   // moved, reported or over-limit, as for a cut
+	State   string        `json:"state"`   // moved, reported, over-limit or suspended (no faster colo is usable)
 	Since   time.Time     `json:"since"`   // start of this order
 }
 

@@ -14,6 +14,7 @@ import (
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/steering/evidence"
 	"leeward/steering/geo"
 )
 
@@ -63,12 +64,22 @@ func describeBeacon(
 			State:   detourState(cfg, o.OverLimit, steering.Ramp{}),
 			Since:   o.Since.UTC().Truncate(time.Second),
 		}
+		if shown.State == api.DetourMoved && !hasFasterColo(view, o) {
+			shown.State = api.DetourSuspended
+		}
 		for _, l := range o.Order {
 			shown.Order = append(shown.Order, api.RoundTrip{Colo: n.Colos()[l.Colo].Name, Ms: tenth(1000 * l.RTT.Seconds())})
 		}
 		b.Overtakes = append(b.Overtakes, shown)
 	}
 	return b
+}
+
+// hasFasterColo reports whether a colo that has overtaken the nearest one is in service.
+func hasFasterColo(view *dnsserver.View, o evidence.Overtake) bool {
+	return slices.ContainsFunc(o.Order, func(l evidence.Latency) bool {
+		return l.Colo != o.Nearest && view.Verdicts.Colo(view.Network, l.Colo) < steering.Down
+	})
 }
 
 func detourState(cfg *config.Beacon, overLimit bool, r steering.Ramp) string {

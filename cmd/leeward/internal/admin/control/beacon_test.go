@@ -76,6 +76,21 @@ func TestPlaceOfACut(t *testing.T) {
 	}
 }
 
+func TestOvertakeWithoutFasterColo(t *testing.T) {
+	view := twoColos(t)
+	nrtFirst := evidence.Overtake{Network: cutOf(64501, 0).Network, Order: []evidence.Latency{{Colo: 1}, {Colo: 0}}}
+	view.Evidence = &evidence.Verdicts{Overtakes: []evidence.Overtake{nrtFirst}}
+	state := func() string {
+		return describeBeacon(view, &config.Beacon{Mode: "on"}, nil, &effect.Detours{}).Overtakes[0].State
+	}
+
+	calm := state()
+	view.Verdicts = view.Verdicts.SupposeDrained("colo:nrt")
+	if calm != api.DetourMoved || state() != api.DetourSuspended {
+		t.Errorf("it is %s, and during a drain %s", calm, state())
+	}
+}
+
 func TestBeaconProblems(t *testing.T) {
 	one, over, ending := cutOf(64500, 1), cutOf(64500, 1), cutOf(64500, 1)
 	over.OverLimit, ending.Ramp.End = true, time.Now()

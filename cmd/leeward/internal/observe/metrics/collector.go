@@ -343,11 +343,11 @@ func detours(n *steering.Network, b api.Beacon, put put) {
 	put(beaconSubnets, float64(b.Subnets))
 	put(beaconShare, b.Share)
 
-	states := []string{api.DetourReturning, api.DetourMoved, api.DetourReported, api.DetourOverLimit}
-	for _, state := range states[1:] {
+	for _, state := range []string{api.DetourMoved, api.DetourReported, api.DetourOverLimit, api.DetourSuspended} {
 		put(beaconOvertakes, float64(util.Count(b.Overtakes, func(o api.Overtake) bool { return o.State == state })), state)
 	}
 
+	states := []string{api.DetourReturning, api.DetourMoved, api.DetourReported, api.DetourOverLimit}
 	cuts := map[[2]string]int{}
 	for _, c := range b.Cuts {
 		cuts[[2]string{c.Uplink, c.State}]++

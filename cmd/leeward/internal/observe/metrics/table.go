@@ -73,7 +73,8 @@ var (
 		"`reported`: not moved, because `beacon.mode` is `report`; `over-limit`: not moved, because of `beacon.max_share`. "+
 		"The `beacon_` metrics are present with a `beacon`.", "colo", "uplink", "state")
 	beaconOvertakes = gauge("beacon_overtakes",
-		"Groups of clients that reach another colo faster than their nearest. `moved`, `reported`, `over-limit`.", "state")
+		"Groups of clients that reach another colo faster than their nearest. `moved`, `reported`, `over-limit`; "+
+			"`suspended`: no faster colo is in service.", "state")
 	beaconReports = counter("beacon_reports_total", "Requests with reports at `beacon.listen`, from `script` or `nel`. "+
 		"`accepted`; `ignored`: `off`, `no_failure`, `no_uplink`, `same_colo` (it does not show that the client reaches "+
 		"another colo); `refused`: `no_client` (a proxy has not named it), `other_site` (not in "+
