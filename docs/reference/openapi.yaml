@@ -2837,7 +2837,7 @@ components:
           format: date-time
           type: string
         state:
-          description: 'moved, reported, over-limit or suspended (no faster colo is usable)'
+          description: moved, reported, over-limit or suspended (no faster colo is usable)
           type: string
       required:
         - clients
