@@ -944,7 +944,7 @@ components:
       description: Effect is what the clients of some names feel.
       properties:
         cause:
-          description: says what has failed, and ends the text; only if the level is moved
+          description: the failure, as named at the end of text; set only if level is moved
           type: string
         level:
           description: 'from best to worst: ok, maintenance, at-risk, moved, down'

@@ -240,8 +240,8 @@ func (b *detourBuilder) variantOf(v variant) uint32 {
 }
 
 // measuredOrder returns the order of colos after applying measurements, or nil if they change nothing. staying is the
-// number of colos at the front that keep their positions. The measured colos stand together, where the first of them
-// was. So no other colo gets before the nearest one, although nothing shows that it is faster.
+// number of colos at the front that keep their positions. The measured colos move up to the first of them, so that a
+// colo without a measurement never passes the nearest one.
 func measuredOrder(plain []steering.ColoIndex, staying int, all []steering.Faster) []steering.ColoIndex {
 	at := slices.IndexFunc(all, func(f steering.Faster) bool { return len(plain) > 0 && f.Nearest == plain[0] })
 	if at < 0 {

@@ -330,7 +330,7 @@ type Effect struct {
 	Text  string `json:"text"`  // the first line, such as "DOWN: www.example.com has no working server"
 	Names int    `json:"names"` // number of names at this level
 
-	Cause string `json:"cause,omitempty"` // says what has failed, and ends the text; only if the level is moved
+	Cause string `json:"cause,omitempty"` // the failure, as named at the end of text; set only if level is moved
 }
 
 // The values of Effect.Level, from best to worst.

@@ -255,8 +255,8 @@ func (k *keptClients) anyOn(u steering.UplinkIndex, view *dnsserver.View, now ti
 	return k.on[u]
 }
 
-// resultOfCuts says what has happened to the clients of some cuts of one uplink, and whether all were moved. It names
-// the alternative of the first cut, which a policy need not choose.
+// resultOfCuts describes how the cuts of one uplink affect clients, and reports whether all clients were moved. The
+// text names the nearest other uplink for the first cut. A policy may choose another.
 func (s *Snapshot) resultOfCuts(cuts []*evidence.Cut, at situation) (result string, moved bool) {
 	over := util.Count(cuts, func(c *evidence.Cut) bool { return c.OverLimit })
 	switch {
