@@ -64,6 +64,7 @@ nav:
       - reference/configuration.md
       - reference/cli.md
       - reference/status.md
+      - reference/findings.md
       - reference/risks.md
       - reference/weak-points.md
       - reference/drains.md

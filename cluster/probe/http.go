@@ -534,6 +534,20 @@ type Expiring struct {
 	Until  time.Time
 }
 
+// LacksCertificates reports whether a check that verifies certificates has not seen one yet.
+func (p *Prober) LacksCertificates() bool {
+	p.mu.Lock()
+	watches := p.watches
+	p.mu.Unlock()
+
+	for _, w := range watches {
+		if w.check.Type == steering.CheckHTTPS && w.check.Verify && w.validity.Load() == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // Expiring returns the expiring certificates that HTTPS checks have seen last, the most urgent first. It omits checks
 // that do not verify certificates, because these keep passing.
 func (p *Prober) Expiring() (list []Expiring) {

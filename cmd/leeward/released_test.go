@@ -36,6 +36,7 @@ func TestReleased(t *testing.T) {
 		"policies":   policies,
 		"requests":   requests,
 		"statuspage": statusPage,
+		"trouble":    troubleCodes,
 		"variables":  environmentVariables,
 		"webhooks":   webhooks,
 	} {

@@ -60,15 +60,9 @@ Lines are as wide as the terminal, or 80 columns; COLUMNS sets another width, an
 	return cmd
 }
 
-// askStatus returns the status of a node. With --all the status includes all steered names. Nodes of older releases send problems instead of
-// findings, so it converts their problems.
+// askStatus returns the status of a node. With --all the status includes all steered names.
 func askStatus(client *admin.Client, all bool) (api.Status, error) {
 	status, err := client.Status()
-	if status.Findings == nil {
-		for _, problem := range status.Problems {
-			status.Findings = append(status.Findings, api.Finding{Level: api.LevelWarning, Text: problem})
-		}
-	}
 	if err == nil && all && status.Names.Total > len(status.Names.Names) {
 		status.Names, err = client.Names(admin.MostNames)
 	}

@@ -11,6 +11,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/output"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -310,7 +311,7 @@ console, or through the API.`,
 func warnOfUnanswered(cmd *cobra.Command, c *admin.Client) {
 	status, _ := c.Status()
 	for _, f := range status.Findings {
-		if strings.Contains(f.Text, " to nobody") {
+		if f.Code == trouble.ZoneHidden {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s\n  do: %s\n", f.Text, f.Do)
 		}
 	}

@@ -1324,14 +1324,23 @@ components:
     Finding:
       description: Finding is something that needs an operator.
       properties:
+        code:
+          description: the kind of trouble, such as server-down
+          type: string
         do:
           description: 'what to do now; "": nothing'
+          type: string
+        explained_by:
+          description: 'for a risk: the code and subject of its cause, as in server-down/192.0.2.10; absent: none is listed'
           type: string
         level:
           description: users (they get wrong answers or none), cause (something is down, clients were moved), warning or note (not a problem)
           type: string
         risk:
           description: 'its ID in the list of risks; absent: it is not in that list'
+          type: string
+        subject:
+          description: what it is about, such as an address or a zone; of several, the first
           type: string
         text:
           description: what is wrong
@@ -1340,6 +1349,8 @@ components:
         - level
         - text
         - do
+        - code
+        - subject
       type: object
     Flow:
       description: Flow describes the clients of one region that are sent to the same colos.
@@ -3407,6 +3418,9 @@ components:
         recovering:
           description: it is down, but works again, and waits out its recovery delay
           type: boolean
+        silent:
+          description: its probes get no answer at all
+          type: boolean
         since:
           description: start of the verdict
           format: date-time
@@ -3455,6 +3469,7 @@ components:
         - slow
         - probe_time
         - limited
+        - silent
       type: object
     ServiceCounts:
       description: ServiceCounts has the numbers of probed addresses, by verdict. An address counts once for each of its checks.

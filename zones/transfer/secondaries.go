@@ -521,11 +521,16 @@ func (s *Secondaries) startFetch(ctx context.Context, fetches *sync.WaitGroup, z
 		f.current = nil
 	}
 
+	var unsaved *zones.Zone
+	if z.saveErr != nil {
+		unsaved = z.latest
+	}
+
 	fetches.Go(func() {
 		result := s.fetch(ctx, f)
 		var saveErr error
-		if result.zone != nil && s.config.Keeper != nil {
-			saveErr = s.config.Keeper.Save(result.zone)
+		if newest := cmp.Or(result.zone, unsaved); newest != nil && s.config.Keeper != nil {
+			saveErr = s.config.Keeper.Save(newest)
 		}
 
 		s.mu.Lock()
@@ -565,16 +570,14 @@ func (s *Secondaries) finishFetch(z *secondary, f *fetch, result fetchResult, sa
 	served, failing := z.served, z.err != nil
 	z.apply(result, time.Now())
 	s.logResult(z, failing)
+	s.setSaveErr(z, saveErr)
 	s.schedule.set(z, z.nextEvent())
 	s.timesChanged = s.timesChanged || result.answered
 
-	if result.zone != nil {
-		s.setSaveErr(z, saveErr)
-		if z.config.Catalog {
-			s.readMembers(z)
-			s.reconcile()
-			s.publish()
-		}
+	if result.zone != nil && z.config.Catalog {
+		s.readMembers(z)
+		s.reconcile()
+		s.publish()
 	}
 
 	s.stale = s.stale || z.served != served
@@ -592,6 +595,10 @@ func (s *Secondaries) logResult(z *secondary, failing bool) {
 	}
 }
 
+// saveAgainAfter is the longest time until the next refresh of a zone that is not on the disk. Each refresh tries
+// again.
+const saveAgainAfter = time.Minute
+
 // setSaveErr stores why a version could not be saved, or nil if it was saved. The caller has the lock.
 func (s *Secondaries) setSaveErr(z *secondary, err error) {
 	if err != nil && z.saveErr == nil {
@@ -599,6 +606,23 @@ func (s *Secondaries) setSaveErr(z *secondary, err error) {
 			"error", err)
 	}
 	z.saveErr = err
+
+	if again := time.Now().Add(saveAgainAfter); err != nil && again.Before(z.nextRefresh) {
+		z.nextRefresh = again
+	}
+}
+
+// Unsaved returns the first zone whose newest version is not on the disk, and why. The error is nil if there is none.
+func (s *Secondaries) Unsaved() (origin zones.Name, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for name, z := range s.zones {
+		if z.saveErr != nil && (err == nil || name < origin) {
+			origin, err = name, z.saveErr
+		}
+	}
+	return origin, err
 }
 
 // writeTimes writes the refresh times to disk.

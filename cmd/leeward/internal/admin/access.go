@@ -15,6 +15,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/internal/trouble"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -251,10 +252,11 @@ func roleOf(name string) Role {
 func (g *Guard) Problems(f *api.Findings, now time.Time) {
 	if identity := g.Identity(); identity != nil {
 		if problem := identity.Problem(now); problem != "" {
-			f.Warn("%s", problem)
+			f.Add(trouble.OwnCertificate, "admin.tls", "%s", problem)
 		}
 	}
 	if lost, err := g.Audit().Lost(); err != nil {
-		f.Warn("%d actions since the start are not in the audit log: %v", lost, err)
+		f.Add(trouble.AuditIncomplete, trouble.ThisNode,
+			"%d actions since the start are not in the audit log: %v", lost, err)
 	}
 }

@@ -34,7 +34,10 @@ func (c *Client) Upgrade(r api.UpgradeRequest) (result api.UpgradeResult, err er
 }
 
 // Status returns the status.
-func (c *Client) Status() (s api.Status, err error) { return s, c.Do("GET", "/v1/status", nil, &s) }
+func (c *Client) Status() (s api.Status, err error) {
+	err = c.Do("GET", "/v1/status", nil, &s)
+	return convertStatus(s), err
+}
 
 // BriefStatus returns at least the version, the members and the overrides. Releases up to 0.4 refuse the parameter.
 func (c *Client) BriefStatus() (s api.Status, err error) {

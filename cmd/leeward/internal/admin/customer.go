@@ -62,7 +62,8 @@ func publicKeys(z api.SignedZoneMembers) api.SignedZoneMembers {
 		shown.Problem = "the zone cannot be signed: ask the operator"
 	}
 	for _, flaw := range z.Flaws {
-		shown.Flaws = append(shown.Flaws, api.Finding{Level: flaw.Level, Text: "the keys need the operator's attention"})
+		flaw.Text, flaw.Do = "the keys need the operator's attention", ""
+		shown.Flaws = append(shown.Flaws, flaw)
 	}
 	return api.SignedZoneMembers{SignedZone: shown, Members: []api.SigningMember{}, Secondaries: []api.SigningMember{}}
 }

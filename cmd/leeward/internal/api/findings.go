@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
@@ -15,16 +15,66 @@ type Finding struct {
 	Text  string `json:"text"`  // what is wrong
 	Do    string `json:"do"`    // what to do now; "": nothing
 
+	Code    trouble.Kind `json:"code"`    // the kind of trouble, such as server-down
+	Subject string       `json:"subject"` // what it is about, such as an address or a zone; of several, the first
+
 	Risk string `json:"risk,omitempty"` // its ID in the list of risks; absent: it is not in that list
+
+	// for a risk: the code and subject of its cause, as in server-down/192.0.2.10; absent: none is listed
+	ExplainedBy string `json:"explained_by,omitempty"`
+
+	site *trouble.Site // may be nil
 }
 
 // The levels of findings, the most important first.
 const (
-	LevelUsers   = "users"   // users get wrong answers, or none
-	LevelCause   = "cause"   // something is down, and clients were moved
-	LevelWarning = "warning" // users are not affected yet
-	LevelNote    = "note"    // no problem
+	LevelUsers   = trouble.Users
+	LevelCause   = trouble.Cause
+	LevelWarning = trouble.Warning
+	LevelNote    = trouble.Note
 )
+
+// NewFinding returns a finding with the level of its kind.
+func NewFinding(kind trouble.Kind, subject, text, do string) Finding {
+	row := kind.Row()
+	f := Finding{Level: row.Level, Text: text, Do: do, Code: kind, Subject: subject}
+	if row.IsRisk {
+		f.Risk = kind.ID(subject)
+	}
+	return f
+}
+
+// Unfelt returns an outage as a warning, for when no client feels it yet.
+func (f Finding) Unfelt() Finding {
+	f.Level = LevelWarning
+	return f
+}
+
+func (f Finding) trouble() trouble.Trouble {
+	return trouble.Trouble{Kind: f.Code, Subject: f.Subject, Site: *cmp.Or(f.site, &trouble.Site{})}
+}
+
+// explains reports whether a finding is the cause of some trouble. An accepted risk is a note, and explains nothing.
+func (f Finding) explains(t trouble.Trouble) bool {
+	return f.Level != LevelNote && trouble.Explains(f.trouble(), t)
+}
+
+// withoutExplained returns the findings that no other explains. A risk must stay in its list, so it is only marked.
+func withoutExplained(findings []Finding) []Finding {
+	causes := util.Filter(findings, func(f Finding) bool { return f.Code.MayExplain() })
+
+	list := []Finding{}
+	for _, f := range findings {
+		at := slices.IndexFunc(causes, func(cause Finding) bool { return cause.explains(f.trouble()) })
+		if at >= 0 {
+			f.ExplainedBy = causes[at].Code.ID(causes[at].Subject)
+		}
+		if at < 0 || f.Risk != "" {
+			list = append(list, f)
+		}
+	}
+	return list
+}
 
 // Wrong reports whether there are findings other than notes.
 func Wrong(findings []Finding) bool {
@@ -33,66 +83,80 @@ func Wrong(findings []Finding) bool {
 
 // Findings collects the problems that an operator should look at. They are shown by leeward status, its JSON output and the console.
 //
-// To report a new problem, add a line to the function that it fits:
+// To report a new problem, add a row to the table in package trouble, and a line to the function that it fits:
 //
-//	f.Warn("the clock of node %s is %s off", name, skew).Do("check NTP on %s", name)
+//	f.Add(trouble.ClockDiffers, name, "the clock of node %s is %s off", name, skew).Do("check NTP on %s", name)
 //
 // The first text says in one sentence what is wrong, where, and since when. The second says what to do now, with a command if there is
 // one. Omit it if there is nothing to do.
-//
-// If the problem would defeat the next failover, call Added.Risk, too. It is then notified when it lasts.
 type Findings struct {
 	list     []*Finding
-	untested []string
+	untested []func(kind trouble.Kind, subject string) bool
 }
 
-// Added is a finding that was just added to Findings. Its method Do adds advice.
+// Added is a finding that was just added to Findings. Its methods complete it.
 type Added struct{ *Finding }
 
-// Users reports that users get wrong answers, or none.
-func (f *Findings) Users(format string, args ...any) Added {
-	return f.add(LevelUsers, fmt.Sprintf(format, args...))
+// Add reports trouble of a kind with a subject, and formats its text.
+func (f *Findings) Add(kind trouble.Kind, subject, format string, args ...any) Added {
+	return f.Put(NewFinding(kind, subject, fmt.Sprintf(format, args...), ""))
 }
 
-// Cause reports that something is down, and that clients are moved away from it.
-func (f *Findings) Cause(format string, args ...any) Added {
-	return f.add(LevelCause, fmt.Sprintf(format, args...))
-}
-
-// Warn reports anything else that needs an operator.
-func (f *Findings) Warn(format string, args ...any) Added {
-	return f.add(LevelWarning, fmt.Sprintf(format, args...))
-}
-
-// Note reports something that is not a problem, but that an operator should know.
-func (f *Findings) Note(format string, args ...any) {
-	f.add(LevelNote, fmt.Sprintf(format, args...))
-}
-
-func (f *Findings) add(level, text string) Added {
-	added := Added{&Finding{Level: level, Text: text}}
-	f.list = append(f.list, added.Finding)
-	return added
+// Put adds a complete finding.
+func (f *Findings) Put(finding Finding) Added {
+	f.list = append(f.list, &finding)
+	return Added{&finding}
 }
 
 // Do says what the operator should do now.
 func (f Added) Do(format string, args ...any) { f.Finding.Do = fmt.Sprintf(format, args...) }
 
-// Risk puts a finding on the list of risks. The ID is KIND/SUBJECT, such as "secondary/192.0.2.20". It must be the same
-// on all nodes and for as long as the problem lasts, and the text must be true on all nodes: name a node, and do not
-// say "this node" or "here". A finding of the level LevelUsers is an outage, which is notified at once.
-func (f Added) Risk(id string) Added {
-	f.Finding.Risk = id
+// At says where the trouble is, so that it can explain other trouble, or be explained by it.
+func (f Added) At(site trouble.Site) Added {
+	f.site = &site
 	return f
 }
 
-// Untested says that a test has no result, for example just after the start. Known risks whose IDs begin with prefix
-// then stay on the list.
-func (f *Findings) Untested(prefix string) { f.untested = append(f.untested, prefix) }
+// Explains reports whether a finding so far is the cause of some trouble.
+func (f *Findings) Explains(t trouble.Trouble) bool {
+	return slices.ContainsFunc(f.list, func(cause *Finding) bool { return cause.explains(t) })
+}
+
+// First returns the first finding of a kind, and whether there is one.
+func (f *Findings) First(kind trouble.Kind) (Finding, bool) {
+	for _, found := range f.list {
+		if found.Code == kind {
+			return *found, true
+		}
+	}
+	return Finding{}, false
+}
+
+// Untested says that the test for a risk has no result, for example just after the start. If the risk is known, it then
+// stays on the list.
+func (f *Findings) Untested(kind trouble.Kind, subject string) {
+	f.UntestedIf(func(k trouble.Kind, s string) bool { return k == kind && s == subject })
+}
+
+// AllUntested is like Untested, for all risks of a kind.
+func (f *Findings) AllUntested(kind trouble.Kind) {
+	f.UntestedIf(func(k trouble.Kind, _ string) bool { return k == kind })
+}
+
+// UntestedIf is like Untested, for the risks that match.
+func (f *Findings) UntestedIf(matches func(kind trouble.Kind, subject string) bool) {
+	f.untested = append(f.untested, matches)
+}
 
 // IsUntested reports whether the test for a risk has no result.
 func (f *Findings) IsUntested(id string) bool {
-	return slices.ContainsFunc(f.untested, func(prefix string) bool { return strings.HasPrefix(id, prefix) })
+	kind, subject := trouble.ParseID(id)
+	for _, matches := range f.untested {
+		if matches(kind, subject) {
+			return true
+		}
+	}
+	return false
 }
 
 // DropAdvice removes what to do from the findings so far.
@@ -105,6 +169,16 @@ func (f *Findings) DropAdvice() {
 // Texts returns the texts in the order in which they were reported.
 func (f *Findings) Texts() []string {
 	return util.Map(f.list, func(f *Finding) string { return f.Text })
+}
+
+// Shown returns the findings as a status has them: by level, and without those that another explains. thisNode becomes
+// the subject of those that have none.
+func Shown(findings []Finding, thisNode string) []Finding {
+	list := SortFindings(findings)
+	for at := range list {
+		list[at].Subject = cmp.Or(list[at].Subject, thisNode)
+	}
+	return withoutExplained(list)
 }
 
 // ByLevel returns the findings by level. Within a level, they keep their order.

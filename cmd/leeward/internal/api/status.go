@@ -6,6 +6,7 @@ import (
 
 	"leeward/dnsserver"
 	"leeward/internal/shift"
+	"leeward/internal/trouble"
 	"leeward/steering"
 )
 
@@ -164,6 +165,7 @@ type Service struct {
 	Slow      bool   `json:"slow"`       // its pages arrive, but later than the check allows
 	ProbeTime string `json:"probe_time"` // of this node's recent probes, while it is slow; "": not slow, or not known
 	Limited   bool   `json:"limited"`    // it fails only because it answers the probes with status 429
+	Silent    bool   `json:"silent"`     // its probes get no answer at all
 }
 
 // RateLimitAdvice says what to do about a server that answers the probes with status 429.
@@ -400,5 +402,7 @@ type WeakPoint struct {
 	Do      string `json:"do"`      // what to change
 	Names   int    `json:"names"`   // number of names that would be down
 
-	Risk string `json:"-"` // the ID, if it is also on the list of risks
+	// A weak point that the probes have found is also a finding.
+	Kind    trouble.Kind `json:"-"`
+	Subject string       `json:"-"`
 }

@@ -271,29 +271,3 @@ func removedNodes(members []cluster.Member, node string, at situation) (list []c
 	}
 	return list
 }
-
-// diedWithHost reports whether an incident is about nodes whose hosts or colos failed at the same time. The incident of
-// that failure is then the only one to announce, unless a node stays away after it has ended.
-func diedWithHost(nodes *incident.Incident, log *incident.Log, now time.Time) bool {
-	if !nodes.Open {
-		now = nodes.End
-	}
-
-	unexplained := func(death incident.Event) bool {
-		return death.From != incident.Dead && !slices.ContainsFunc(log.Incidents, func(i incident.Incident) bool {
-			return (i.Open || now.Sub(i.End) < waitNode) && slices.ContainsFunc(i.Events, func(e incident.Event) bool {
-				together := e.To == "down" && e.At.Sub(death.At).Abs() < waitNode
-				return together && isSiteOf(e.Site, death.Colo, death.Names)
-			})
-		})
-	}
-	return nodes.Cause.Kind == string(incident.Node) && !slices.ContainsFunc(nodes.Events, unexplained)
-}
-
-// isSiteOf reports whether a site is an address, the colo or an uplink of a node.
-func isSiteOf(site incident.Site, colo string, addresses []string) bool {
-	if site.Server {
-		return slices.Contains(addresses, site.Address)
-	}
-	return colo != "" && site.Colo == colo
-}

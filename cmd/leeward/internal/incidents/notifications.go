@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"leeward/cmd/leeward/internal/incidents/notification"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/messenger"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
 	"leeward/steering"
@@ -63,17 +63,16 @@ func (n *Notifications) Configure(c config.Incidents) {
 	util.Signal(n.changed)
 }
 
-// Problems describes the targets that cannot be notified.
-func (n *Notifications) Problems() (list []string) {
+// Problems reports the targets that cannot be notified.
+func (n *Notifications) Problems(f *api.Findings) {
 	for _, sender := range *n.senders.Load() {
 		if problem := sender.Problem(); problem != "" {
-			list = append(list, problem)
+			f.Add(trouble.CannotNotify, sender.TargetName(), "%s", problem)
 		}
 	}
 	if err := n.beat.Load(); err != nil {
-		list = append(list, fmt.Sprint("cannot request incidents.heartbeat: ", *err))
+		f.Add(trouble.CannotNotify, "heartbeat", "cannot request incidents.heartbeat: %v", *err)
 	}
-	return list
 }
 
 // Poke lets the senders look for news at once.
@@ -149,7 +148,9 @@ func (n *Notifications) start(ctx context.Context, c config.Incidents) (stop fun
 
 func (n *Notifications) newSender(target notification.Target, c config.Incidents) *notification.Sender {
 	o := &n.recorder.opts
-	ends := func(key string) bool { return mayEnd(key, o.Node, o.Cluster.Notes(cluster.TopicTold), n.nodes()) }
+	ends := func(id, key string) bool {
+		return n.recorder.isFormerWarning(id) && mayEnd(key, o.Node, o.Cluster.Notes(cluster.TopicTold), n.nodes())
+	}
 	target.Pages = target.Pages && c.OwnZones != nil // otherwise any token may be the operator's own
 	incidents := func() []api.Incident { return n.incidents(target) }
 
@@ -288,14 +289,7 @@ func (n *Notifications) incidents(target notification.Target) []api.Incident {
 	if target.Pages {
 		list = r.withoutCustomers(list)
 	}
-	if r.opts.Warnings != nil {
-		theirs := sync.OnceValue(func() map[steering.TargetID]bool { return r.opts.Effects().CustomerServices() })
-		omit := func(id steering.TargetID) bool { return target.Pages && theirs()[id] }
-		r.opts.Warnings(omit, func(key, text, do string) {
-			list = slices.Insert(list, 0, notification.Warning(key, text, do, time.Now())) // incidents are sent first
-		})
-	}
-	return slices.Concat(planNotices(r.opts.Cluster.Overrides(), r.opts.Cluster.Time()), r.riskWarnings(), list)
+	return slices.Concat(planNotices(r.opts.Cluster.Overrides(), r.opts.Cluster.Time()), r.riskWarnings(target), list)
 }
 
 // withCause returns all incidents with a cause, newest first, and without their effects.
@@ -307,33 +301,6 @@ func (r *Recorder) withCause(cause api.Cause) (list []api.Incident) {
 		}
 	}
 	return list
-}
-
-// isMirror reports whether an ended incident is only the view from inside an outage that a target has heard of. Its
-// reporter had no majority, and another node found the reporter's host or colo silent at the same time, and for longer.
-func (r *Recorder) isMirror(i *incident.Incident, target string) bool {
-	if i == nil || i.Open {
-		return false
-	}
-
-	hasReason := func(e incident.Event) bool { return e.Reason != "" } // a colo has it in the events of its uplinks
-	first := &i.Events[max(slices.IndexFunc(i.Events, hasReason), 0)]
-	doubtful := first.OneNode || (first.Heard > 1 && 2*first.Heard <= r.contact().all)
-	return doubtful && slices.ContainsFunc(r.Log().Incidents, func(outage incident.Incident) bool {
-		blames := func(e incident.Event) bool {
-			silent := e.To == "down" && e.Silent
-			return silent && e.Node != first.Node && e.At.Sub(i.Start).Abs() < waitLimit && r.hits(&e, first.Node)
-		}
-		return (outage.Open || outage.End.After(i.End)) && slices.ContainsFunc(outage.Events, blames) &&
-			r.sentKeys(target+" "+outage.ID+" open ") != nil
-	})
-}
-
-// hits reports whether an event is about the host or the colo of a node.
-func (r *Recorder) hits(e *incident.Event, node string) bool {
-	return slices.ContainsFunc(r.opts.Cluster.Members(), func(m cluster.Member) bool {
-		return m.Name == node && isSiteOf(e.Site, m.Colo, addressesOf(m))
-	})
 }
 
 // planNotices announces the drains that are planned, and those that were cancelled lately.
@@ -404,8 +371,7 @@ func (r *Recorder) sentKeys(prefix string) (keys []string) {
 // mayEnd leaves the end of a warning to its sender while that lives, because other nodes may not probe the address.
 func mayEnd(key, node string, sent []cluster.Note, alive []string) bool {
 	byOther := func(n cluster.Note) bool { return n.Key == key && n.Issuer != node && slices.Contains(alive, n.Issuer) }
-	isWarning := strings.Contains(key, " certificate-") || strings.Contains(key, " loss-")
-	return isWarning && !slices.ContainsFunc(sent, byOther)
+	return !slices.ContainsFunc(sent, byOther)
 }
 
 func (n *Notifications) noteSent(key string) error {

@@ -296,7 +296,7 @@ func TestWhoEndsWarning(t *testing.T) {
 	for _, row := range []struct {
 		id, sender string
 		want       bool
-	}{{"certificate-1", "a", true}, {"certificate-1", "b", false}, {"certificate-1", "dead", true}, {"x", "a", false}} {
+	}{{"certificate-1", "a", true}, {"certificate-1", "b", false}, {"certificate-1", "dead", true}} {
 		note := cluster.Note{Key: "t " + row.id + " open 1", Issuer: row.sender}
 		if mayEnd(note.Key, "a", []cluster.Note{note}, []string{"a", "b"}) != row.want {
 			t.Errorf("%+v: got the opposite", row)

@@ -35,9 +35,6 @@ type Options struct {
 	Setup     *state.Setup          // may be nil
 	Effects   func() *effect.Report // what clients feel now; nil: not known
 
-	// Warnings lists future failures, which are notified but not recorded. It may be nil.
-	Warnings func(omit func(steering.TargetID) bool, warn func(key, text, do string))
-
 	// Shifts says where the clients of a view went since some earlier verdicts. It may be nil.
 	Shifts func(view *dnsserver.View, before *steering.Verdicts) []shift.Shift
 

@@ -1,6 +1,7 @@
 package incidents
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -8,16 +9,14 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/incidents/notification"
 	"leeward/cmd/leeward/internal/incidents/risks"
-	"leeward/steering/incident"
+	"leeward/internal/trouble"
+	"leeward/internal/util"
 )
 
 // Risks are sent as warnings. The cluster forgets after a week that one was sent, so it is then sent again.
 
-// riskMark comes before the ID of a risk in notifications.
-const riskMark = "risk:"
-
 // riskWarnings returns the risks that a target must know of.
-func (r *Recorder) riskWarnings() (list []api.Incident) {
+func (r *Recorder) riskWarnings(target notification.Target) (list []api.Incident) {
 	if r.opts.Risks == nil {
 		return nil
 	}
@@ -25,23 +24,19 @@ func (r *Recorder) riskWarnings() (list []api.Incident) {
 	now := r.opts.Cluster.Time()
 	open := r.opts.Risks.Open()
 	for _, risk := range open {
-		isCause := func(other risks.Risk) bool { return explains(other, risk) }
-		if risk.IsDue(now) && !r.isToldByIncident(risk, now) && !slices.ContainsFunc(open, isCause) {
+		switch row := risk.Kind().Row(); {
+		case !risk.IsDue(now), row.OfCustomer && target.Pages:
+		case isExplainedByRisk(risk, open), r.isExplainedByIncident(risk, now):
+		case row.SentByFinder && !r.opts.Risks.FindsNow(risk.ID):
+		default:
 			list = append(list, warningOf(risk))
 		}
 	}
 	return list
 }
 
-// explains reports whether a risk is the cause of another: queries do not reach a node because it lacks a socket.
-func explains(cause, risk risks.Risk) bool {
-	address, ofNode := strings.CutPrefix(cause.ID, "socket/"+risks.Subject(risk.ID)+"/")
-	lacksSocket := ofNode && strings.HasSuffix(address, ":53")
-	return risks.Kind(risk.ID) == "port" && lacksSocket && !cause.Accepted
-}
-
 func warningOf(risk risks.Risk) api.Incident {
-	i := notification.Warning(riskMark+risk.ID, risk.Text, risk.Do, time.Now())
+	i := notification.Warning(noticeID(risk), risk.Text, risk.Do, time.Now())
 	i.Failures = risk.Times
 	if risk.Outage {
 		i.Effect = &api.Effect{Level: api.EffectDown, Text: "DOWN: " + risk.Text, Names: 1}
@@ -49,39 +44,61 @@ func warningOf(risk risks.Risk) api.Incident {
 	return i
 }
 
-// isToldByIncident reports whether a risk is about a node whose failure has an incident from the last week. When the
-// node returns, the incident may end a moment before the risk.
-func (r *Recorder) isToldByIncident(risk risks.Risk, now time.Time) bool {
-	node := risks.Subject(risk.ID)
-	isAboutNode := func(e incident.Event) bool {
-		return e.On == "node:"+node || (e.To == "down" && e.Silent && r.hits(&e, node))
+// noticeID returns the ID of a risk in notifications. Some kinds keep the IDs that they have in release 0.6.0, where
+// they are no risks. So an upgrade does not send them again.
+func noticeID(risk risks.Risk) string {
+	switch subject := risk.Subject(); risk.Kind() {
+	case trouble.Certificate, trouble.CustomerCertificate:
+		if until, err := time.Parse(time.RFC3339, subject); err == nil {
+			return fmt.Sprint(certificateMark, until.Unix())
+		}
+	case trouble.Loss:
+		return lossMark + strings.Replace(subject, "/", "-", 1)
+	case trouble.LostAll:
+		return lossMark + "of-all-" + subject
 	}
-	tells := func(i incident.Incident) bool {
-		isPresent := i.Open || now.Sub(i.End) < waitNode
-		return isPresent && now.Sub(i.Start) < sentKept && slices.ContainsFunc(i.Events, isAboutNode)
-	}
+	return riskMark + risk.ID
+}
 
-	log := r.Log()
-	isNode := risks.Kind(risk.ID) == risks.KindNode
-	return isNode && (slices.ContainsFunc(log.Incidents, tells) || slices.ContainsFunc(log.Withdrawn, tells))
+// The beginnings of the IDs of risks in notifications.
+const (
+	riskMark        = "risk:"
+	certificateMark = "certificate-"
+	lossMark        = "loss-"
+)
+
+// risksAnnouncedAs returns the risks with an ID from a notification.
+func (r *Recorder) risksAnnouncedAs(id string) []risks.Risk {
+	if r.opts.Risks == nil {
+		return nil
+	}
+	return util.Filter(r.opts.Risks.All(), func(risk risks.Risk) bool { return noticeID(risk) == id })
 }
 
 // findAnnounced returns the incident with an ID from a notification, or a risk that is over, or else nil.
 func (r *Recorder) findAnnounced(id string) *api.Incident {
-	id, isRisk := strings.CutPrefix(id, riskMark)
-	if !isRisk || r.opts.Risks == nil {
-		return r.FindIncident(id)
+	if i := r.FindIncident(id); i != nil {
+		return i
 	}
 
-	for _, risk := range r.opts.Risks.All() {
-		if risk.ID == id && risk.IsOver(r.opts.Cluster.Time()) {
-			i := warningOf(risk)
-			i.State, i.Start, i.End = "ended", risk.Since, &risk.End
-			i.Cause.Words, i.Effect = "", nil
-			return &i
-		}
+	found, now := r.risksAnnouncedAs(id), r.opts.Cluster.Time()
+	lasts := func(risk risks.Risk) bool { return !risk.IsOver(now) }
+	if len(found) == 0 || slices.ContainsFunc(found, lasts) {
+		return nil
 	}
-	return nil
+
+	risk := slices.MaxFunc(found, func(a, b risks.Risk) int { return a.End.Compare(b.End) })
+	i := warningOf(risk)
+	i.State, i.Start, i.End = "ended", risk.Since, &risk.End
+	i.Cause.Words, i.Effect = "", nil
+	return &i
+}
+
+// isFormerWarning reports whether a notification is a warning of release 0.6.0 for which the list has no risk. No risk
+// will then tell of its end.
+func (r *Recorder) isFormerWarning(id string) bool {
+	isWarning := strings.HasPrefix(id, certificateMark) || strings.HasPrefix(id, lossMark)
+	return isWarning && len(r.risksAnnouncedAs(id)) == 0
 }
 
 // Troubled returns the names of each open incident.

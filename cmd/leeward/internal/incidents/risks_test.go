@@ -14,6 +14,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/incidents/notification"
 	"leeward/cmd/leeward/internal/incidents/risks"
+	"leeward/internal/trouble"
 )
 
 func TestRiskIsSentEachWeekAndClosed(t *testing.T) {
@@ -34,7 +35,7 @@ func TestRiskIsSentEachWeekAndClosed(t *testing.T) {
 			Logger:  log,
 			Find: func(f *api.Findings) {
 				if time.Since(began) < 9*day {
-					f.Warn("it lasts").Risk("a/b")
+					f.Add(trouble.Lag, "b", "it lasts")
 				}
 			},
 		})

@@ -121,7 +121,11 @@ func (show StatusParts) printFindings(out *Screen, s api.Status) {
 const notReady = "not ready"
 
 // partOf returns the part of a status that has a finding. That is its level, or notReady.
+// A risk that another finding explains is in no part. Only its advice is shown.
 func partOf(f api.Finding) string {
+	if f.ExplainedBy != "" {
+		return ""
+	}
 	if f.Risk != "" && f.Level == api.LevelWarning {
 		return notReady
 	}

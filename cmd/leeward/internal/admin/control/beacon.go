@@ -12,6 +12,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/evidence"
@@ -143,13 +144,15 @@ func beaconProblems(f *api.Findings, b *api.Beacon) {
 	}
 
 	if len(b.Broken) > 0 {
-		f.Warn("the ping URL of %s fails for most clients everywhere, although probes succeed", firstOf(b.Broken)).
+		f.Add(trouble.PingURLBroken, b.Broken[0],
+			"the ping URL of %s fails for most clients everywhere, although probes succeed", firstOf(b.Broken)).
 			Do("check the name, certificate and server of the ping URL (uplinks[].beacon) of %s", firstOf(b.Broken))
 	}
 	if len(b.Overtakes) > 0 {
 		moved := util.Count(b.Overtakes, func(o api.Overtake) bool { return o.State == api.DetourMoved })
-		f.Note("some clients reach another colo faster than their nearest: %s, %d in use (beacon.mode is %s); "+
-			"see leeward beacon status", util.Plural(len(b.Overtakes), "overtake"), moved, b.Mode)
+		f.Add(trouble.Overtakes, trouble.ThisNode,
+			"some clients reach another colo faster than their nearest: %s, %d in use (beacon.mode is %s); "+
+				"see leeward beacon status", util.Plural(len(b.Overtakes), "overtake"), moved, b.Mode)
 	}
 }
 
@@ -158,7 +161,8 @@ func uncountedClients(f *api.Findings, st api.Status) {
 	for _, colo := range st.Colos {
 		arrives := func(c api.Cut) bool { return c.State == api.DetourMoved && c.ToColo == colo.Name }
 		if st.Beacon != nil && colo.Demand != nil && colo.Demand.Capacity > 0 && util.Count(st.Beacon.Cuts, arrives) > 0 {
-			f.Warn("%s gets the clients of a cut, and its capacity does not count them", colo.Name).
+			f.Add(trouble.CutUncounted, colo.Name,
+				"%s gets the clients of a cut, and its capacity does not count them", colo.Name).
 				Do("watch the load of %s; to move fewer clients, lower beacon.max_share", colo.Name)
 		}
 	}
@@ -170,7 +174,8 @@ const quietAfter = 5 * time.Minute
 // quietBeacon reports a beacon that hears nothing. That is only a note, because a small site has quiet hours.
 func quietBeacon(f *api.Findings, st api.Status, cfg *config.Beacon) {
 	if st.Beacon != nil && cfg != nil && cfg.URL != "" && st.Beacon.Subnets == 0 && st.Time.Sub(st.Started) > quietAfter {
-		f.Note("no client has reported to %s recently, so cuts go unnoticed; test it: leeward beacon setup", cfg.URL)
+		f.Add(trouble.BeaconQuiet, trouble.ThisNode,
+			"no client has reported to %s recently, so cuts go unnoticed; test it: leeward beacon setup", cfg.URL)
 	}
 }
 
@@ -193,21 +198,23 @@ func cutProblem(f *api.Findings, b *api.Beacon, c *api.Cut, others int) {
 
 	switch {
 	case c.State == api.DetourReturning:
-		f.Note("the cut of %s from %s is ending", who, c.Uplink)
+		f.Add(trouble.CutEnding, c.Uplink, "the cut of %s from %s is ending", who, c.Uplink)
 	case c.To == "":
-		f.Users("%s; no other working uplink is left for them", what).Do("%s", report)
+		f.Add(trouble.CutNotMoved, c.Uplink, "%s; no other working uplink is left for them", what).Do("%s", report)
 	case c.State == api.DetourReported:
-		f.Users("%s; they are NOT moved, because beacon.mode is report", what).
+		f.Add(trouble.CutNotMoved, c.Uplink, "%s; they are NOT moved, because beacon.mode is report", what).
 			Do(`to move these clients, set beacon.mode to "on" on all nodes, and run: leeward reload --config-too`)
 	case c.State == api.DetourOverLimit:
-		f.Users("%s; they are NOT moved, because beacon.max_share allows only %.4g %% of all clients", what, 100*b.MaxShare).
+		f.Add(trouble.CutNotMoved, c.Uplink,
+			"%s; they are NOT moved, because beacon.max_share allows only %.4g %% of all clients", what,
+			100*b.MaxShare).
 			Do("if %s fails for many clients, drain it: %s; or raise beacon.max_share", c.Uplink, drain)
 	case c.Except != "":
-		f.Users("%s; they are NOT moved for %s, because of return=manual", what, c.Except).
+		f.Add(trouble.CutNotMoved, c.Uplink, "%s; they are NOT moved for %s, because of return=manual", what, c.Except).
 			Do("to move all clients off a primary: %s; off a standby: leeward return NAME; %s", drain, report)
 	case others > 0:
-		f.Cause("%s; they are moved", what).Do("%s", report)
+		f.Add(trouble.CutMoved, c.Uplink, "%s; they are moved", what).Do("%s", report)
 	default:
-		f.Cause("%s; they are moved, and use %s", what, c.To).Do("%s", report)
+		f.Add(trouble.CutMoved, c.Uplink, "%s; they are moved, and use %s", what, c.To).Do("%s", report)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
+	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -75,27 +77,33 @@ func (c *Customer) Status() api.Status {
 
 	f := &api.Findings{}
 	nameProblems(f, st, effects)
-	serviceProblems(f, st)
+	serviceProblems(f, st, c.view)
 	c.control.unrecordedProblems(f, c.hasName)
 	f.DropAdvice() // it is for operators
 	c.control.Health.ProblemsOf(f, slices.Collect(maps.Keys(verdicts)))
 	c.recordProblems(f, st.Zones)
-	st.Findings, st.Problems = f.ByLevel(), append([]string{}, f.Texts()...)
+	st.Findings = api.Shown(f.ByLevel(), "server") // customers do not learn the names of nodes
+	st.Problems = util.NotNil(util.Map(st.Findings, func(f api.Finding) string { return f.Text }))
 	return st
 }
 
 // recordProblems reports records of some zones that clients do not get, and faults of their name servers.
 func (c *Customer) recordProblems(f *api.Findings, list []api.Zone) {
-	var failing, hidden, servers []string
+	type warning struct{ zone, text string }
+	var servers []warning
+	var failing, hidden []string
+	var hiddenIn string
+
 	bases, state := c.control.Zones.Served(), c.control.Zones.Records.State()
 	for _, shown := range list {
 		origin := derive.Name(shown.Origin)
-		for _, warning := range shown.Warnings {
-			servers = append(servers, "zone "+origin.Bare()+": "+warning)
+		for _, text := range shown.Warnings {
+			servers = append(servers, warning{origin.Bare(), text})
 		}
 		if base := bases.Zone(origin); base != nil {
 			for _, r := range update.Hidden(base, state) {
 				hidden = append(hidden, r.Owner.Bare()+" "+zones.TypeName(r.Type))
+				hiddenIn = cmp.Or(hiddenIn, origin.Bare())
 			}
 		}
 		if zone := c.view.Zones.Zone(origin); zone != nil && zone.HasAliases() {
@@ -108,15 +116,17 @@ func (c *Customer) recordProblems(f *api.Findings, list []api.Zone) {
 	}
 
 	if slices.Sort(failing); len(failing) > 0 { // the reason could name other zones, or the operator's resolvers
-		f.Users("%s answers SERVFAIL, because its ALIAS leads to no address", firstOf(failing)).
+		f.Add(trouble.AliasFails, failing[0],
+			"%s answers SERVFAIL, because its ALIAS leads to no address", firstOf(failing)).
 			Do("check that the target of the ALIAS has an address")
 	}
 	if len(hidden) > 0 {
-		f.Warn("these records are kept, but not served: %s", firstOf(slices.Compact(hidden))).
+		f.Add(trouble.RecordsHidden, hiddenIn,
+			"these records are kept, but not served: %s", firstOf(slices.Compact(hidden))).
 			Do("add the address that their target lacks, or remove them")
 	}
-	for _, text := range servers[:min(len(servers), mostLines)] {
-		f.Warn("%s", text).Do("correct the NS records of the zone")
+	for _, w := range servers[:min(len(servers), mostLines)] {
+		f.Add(trouble.ZoneWarning, w.zone, "zone %s: %s", w.zone, w.text).Do("correct the NS records of the zone")
 	}
 }
 

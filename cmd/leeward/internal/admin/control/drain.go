@@ -16,6 +16,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
 	"leeward/internal/release"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -599,11 +600,13 @@ func (c *Control) planProblems(f *api.Findings) {
 	now := c.Cluster.Time()
 	for _, o := range c.Cluster.Overrides() {
 		if target, _ := o.Place.Planned(); o.Stage == steering.Skipped && now.Sub(o.Until) < skippedShown {
-			f.Warn("the drain of %s, planned for %s, did not begin: %s", target, util.Clock(o.Issued, now), o.Reason).
+			f.Add(trouble.DrainSkipped, string(target),
+				"the drain of %s, planned for %s, did not begin: %s", target, util.Clock(o.Issued, now), o.Reason).
 				Do("do not switch it off; drain it again, or dismiss this with: leeward undrain %s", o.Place)
 		}
 		if o.Moved(now) > 0 && c.oldNode(o) != "" {
-			f.Warn("%s still gets all clients of one node: %s", o.Place, c.oldNode(o)).
+			f.Add(trouble.OlderRelease, trouble.ThisNode,
+				"%s still gets all clients of one node: %s", o.Place, c.oldNode(o)).
 				Do("upgrade that node, or drain again without these options")
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -31,14 +32,15 @@ func (c *Control) findings(st api.Status, effects *effect.Report) []api.Finding 
 	readyProblems(f, st.Readiness)
 	healthProblems(f, st)
 	for _, warning := range c.Settings.InForce().Config.OwnWitnesses {
-		f.Warn("%s", warning).Do("in steering.witnesses, choose a host that is none of your servers")
+		f.Add(trouble.OwnWitness, trouble.ThisNode, "%s", warning).
+			Do("in steering.witnesses, choose a host that is none of your servers")
 	}
 	beaconProblems(f, st.Beacon)
 	uncountedClients(f, st)
 	quietBeacon(f, st, c.Settings.InForce().Config.Beacon)
 	demandProblems(f, st.Colos)
 	c.leftProblems(f, st.Left, effects)
-	serviceProblems(f, st)
+	serviceProblems(f, st, c.Server.View())
 	sourceProblems(f, c.Server.View())
 	c.FindRisks(f)
 	c.noteCustomers(f)
@@ -53,7 +55,8 @@ func (c *Control) findings(st api.Status, effects *effect.Report) []api.Finding 
 	challengeProblems(f, st.Challenges)
 	c.setupProblems(f, st.Effect.Level)
 	if st.Strangers > 0 && !c.Waiting() {
-		f.Warn("%d votes are ignored: they are about addresses that this node's configuration does not have",
+		f.Add(trouble.VotesIgnored, trouble.ThisNode,
+			"%d votes are ignored: they are about addresses that this node's configuration does not have",
 			st.Strangers)
 	}
 	disagreements(f, c.Cluster.Members())
@@ -79,29 +82,32 @@ func nameProblems(f *api.Findings, st api.Status, effects *effect.Report) {
 		}
 	}
 	for _, n := range st.Names.Names[:min(mostLines, st.Names.Unhealthy, len(st.Names.Names))] {
-		name := effects.Known(n.Name)
+		known := effects.Known(n.Name)
+		name := known
 		if len(n.Types) == 1 && n.Types[0] == "AAAA" {
 			name += " (AAAA)"
 		}
 		if n.Health == dnsserver.HealthLossy && lossEnded(st.Colos, n.Lossy) {
-			f.Users("%s: connections to %s succeed again; if this lasts, the colo counts as up", name, strings.Join(n.Lossy, ", "))
+			f.Add(trouble.NameDown, known, "%s: connections to %s succeed again; if this lasts, the colo counts as up",
+				name, strings.Join(n.Lossy, ", "))
 			continue
 		}
 		if least := effects.Minimum(derive.Name(n.Name)); least > 0 {
-			f.Users("%s: fewer than min=%d addresses are up", name, least)
+			f.Add(trouble.NameDown, known, "%s: fewer than min=%d addresses are up", name, least)
 			continue
 		}
 		if words := effects.ServedAnyway(derive.Name(n.Name)); words != "" {
-			f.Users("%s: %s", name, words)
+			f.Add(trouble.NameDown, known, "%s: %s", name, words)
 			continue
 		}
-		found := f.Users("%s: no %s is up, %s", name, n.Unit(), n.Answer())
+		found := f.Add(trouble.NameDown, known, "%s: no %s is up, %s", name, n.Unit(), n.Answer())
 		if len(healthy) > 0 && !n.ByAddress {
 			found.Do("if no colo of a name is up, add an address in one of these: %s", firstOf(healthy))
 		}
 	}
 	if more := st.Names.Unhealthy - mostLines; more > 0 {
-		f.Users("%d more of %d steered names: no server is up", more, st.Names.Total).Do("see all names: leeward status --all")
+		f.Add(trouble.NameDown, trouble.ThisNode, "%d more of %d steered names: no server is up", more, st.Names.Total).
+			Do("see all names: leeward status --all")
 	}
 }
 
@@ -110,7 +116,8 @@ func (c *Control) drainProblems(f *api.Findings, st api.Status) {
 	c.planProblems(f)
 	for _, o := range st.Overrides {
 		if o.Whole() && st.Names.Unhealthy > 0 && c.Stranded(steering.Place(o.Target)).Matched > 0 {
-			f.Cause("%s is drained since %s by %s: %s", o.Target, util.Clock(o.Issued, time.Now()), o.By, o.Reason).
+			f.Add(trouble.DrainStrands, o.Target,
+				"%s is drained since %s by %s: %s", o.Target, util.Clock(o.Issued, time.Now()), o.By, o.Reason).
 				Do("end the drain if you can: leeward undrain %s", o.Target)
 		}
 	}
@@ -121,20 +128,19 @@ func readyProblems(f *api.Findings, r api.Readiness) {
 	switch {
 	case r.Ready && r.Fit:
 	case r.Ready:
-		f.Warn("this node is unhealthy but stays in service, because too few other nodes are ready: %s", r.Reason)
+		f.Add(trouble.Unready, trouble.ThisNode,
+			"this node is unhealthy but stays in service, because too few other nodes are ready: %s", r.Reason)
 	case r.Fit && r.Reason != "":
-		f.Note("this node is %s", r.Reason)
+		f.Add(trouble.Withdrawn, trouble.ThisNode, "this node is %s", r.Reason)
 	default:
-		f.Warn("this node is out of service: %s", r.Words())
+		f.Add(trouble.Unready, trouble.ThisNode, "this node is out of service: %s", r.Words())
 	}
 }
 
-// healthProblems reports what is down, and whether probes reach other colos. It reports a failing upstream and its uplinks in one line.
+// healthProblems reports what is down, and whether probes reach other colos.
 func healthProblems(f *api.Findings, st api.Status) {
-	failing := map[string]bool{}
 	for _, u := range st.Upstreams {
 		if u.Verdict == steering.UpstreamFailing {
-			failing[u.Name] = true
 			down, ended := u.Reason, false
 			if u.Evidence != nil {
 				down = strings.Join(u.Evidence.Down, ", ") + " down"
@@ -144,7 +150,8 @@ func healthProblems(f *api.Findings, st api.Status) {
 					down = strings.Join(u.Evidence.Down, ", ") + " lossy; " + words
 				}
 			}
-			found := f.Cause("upstream %s is %s since %s: %s", u.Name, u.State(), util.Clock(u.Since, time.Now()), down)
+			found := f.Add(trouble.UpstreamDown, u.Name,
+				"upstream %s is %s since %s: %s", u.Name, u.State(), util.Clock(u.Since, time.Now()), down)
 			if !ended {
 				found.Do("report the outage to %s", u.Name)
 			}
@@ -152,21 +159,27 @@ func healthProblems(f *api.Findings, st api.Status) {
 	}
 	isDown := func(u api.Uplink) bool { return u.Measured == steering.Down }
 	if all := allUplinks(st.Colos); len(all) > 1 && util.Count(all, isDown) == len(all) {
-		f.Cause("all %d uplinks fail their checks", len(all)).Do(doubtTheChecks)
+		f.Add(trouble.AllChecksFail, trouble.ThisNode, "all %d uplinks fail their checks", len(all)).Do(doubtTheChecks)
 	}
-	uplinkProblems(f, st.Colos, failing)
+	uplinkProblems(f, st.Colos)
 	switch {
 	case st.Blind && len(st.Colos) == 0:
-		f.Warn("THIS NODE IS BLIND: too many of its probes get no answer, so its timeouts take no address out").
+		f.Add(trouble.Blind, trouble.ThisNode,
+			"THIS NODE IS BLIND: too many of its probes get no answer, so its timeouts take no address out").
 			Do("check the network of this node: routes, firewall. If it works, the servers are down: leeward status --votes")
 	case st.Blind && st.Alone != "":
-		f.Warn("THIS NODE IS BLIND AND ALONE: it hears no other node and reaches nothing outside its colo; it prefers its own colo, and uses the last verdicts for the others").
+		f.Add(trouble.Blind, trouble.ThisNode,
+			"THIS NODE IS BLIND AND ALONE: it hears no other node and reaches nothing outside its colo; it prefers "+
+				"its own colo, and uses the last verdicts for the others").
 			Do("check the network of this node: routes, firewall, uplink")
 	case colosCutOff(st.Colos):
-		f.Warn("no probe from any node reaches another colo: each colo is judged by its own nodes alone").
+		f.Add(trouble.ColosCutOff, trouble.ThisNode,
+			"no probe from any node reaches another colo: each colo is judged by its own nodes alone").
 			Do("check whether a firewall stops the probes between colos")
 	case st.Blind:
-		f.Warn("this node is blind: its probes reach no other colo and no witness; its down votes do not count for places that other nodes can probe").
+		f.Add(trouble.Blind, trouble.ThisNode,
+			"this node is blind: its probes reach no other colo and no witness; its down votes do not count for "+
+				"places that other nodes can probe").
 			Do("check whether a firewall stops the probes of this node")
 	}
 }
@@ -216,21 +229,26 @@ func colosCutOff(colos []api.Colo) bool {
 	return heard
 }
 
-// uplinkProblems reports uplinks that are not up. It omits those of failing upstreams.
-func uplinkProblems(f *api.Findings, colos []api.Colo, failing map[string]bool) {
+// uplinkProblems reports uplinks that are not up.
+func uplinkProblems(f *api.Findings, colos []api.Colo) {
 	for _, c := range colos {
 		for _, u := range c.Uplinks {
 			name := c.Name + "/" + strings.Join(u.Upstreams, "+")
 			if u.Stale {
-				f.Warn("no living node observes uplink %s: %s", name, u.Reason)
+				f.Add(trouble.Unobserved, name, "no living node observes uplink %s: %s", name, u.Reason)
 			}
 			if u.Verdict == steering.Up && strings.Contains(u.Reason, steering.NoMoveYet) {
-				f.Warn("uplink %s keeps its clients: %s", name, u.Reason).
+				f.Add(trouble.UplinkInDoubt, name, "uplink %s keeps its clients: %s", name, u.Reason).
 					Do("if this stays, check the uplink, or drain it")
 			}
-			explained := slices.ContainsFunc(u.Upstreams, func(upstream string) bool { return failing[upstream] })
-			if !explained && (u.Verdict == steering.Down || u.Verdict == steering.AtRisk) {
-				found := f.Cause("uplink %s is %s since %s: %s", name, u.Verdict, util.Clock(u.Since, time.Now()), u.Reason)
+			kinds := map[steering.State]trouble.Kind{
+				steering.Down:   trouble.UplinkDown,
+				steering.AtRisk: trouble.UplinkAtRisk,
+			}
+			if kind, fails := kinds[u.Verdict]; fails {
+				since := util.Clock(u.Since, time.Now())
+				found := f.Add(kind, name, "uplink %s is %s since %s: %s", name, u.Verdict, since, u.Reason).
+					At(trouble.Site{Upstreams: u.Upstreams})
 				if _, ended := steering.LossWords(u.Failing); !u.Lossy || !ended || u.Verdict == steering.Down {
 					found.Do("check the servers and the uplink of %s; each probe: leeward status --votes", c.Name)
 				}
@@ -247,10 +265,13 @@ func demandProblems(f *api.Findings, colos []api.Colo) {
 			continue
 		}
 		if d.Capacity > 0 && d.Demand > d.Capacity {
-			f.Cause("colo %s gets %g answers a second, more than its capacity of %g: no other colo has room", c.Name, d.Demand, d.Capacity)
+			f.Add(trouble.ColoFull, c.Name,
+				"colo %s gets %g answers a second, more than its capacity of %g: no other colo has room", c.Name,
+				d.Demand, d.Capacity)
 		}
 		if d.Shed > 0 {
-			f.Cause("colo %s sends %.0f %% of its clients elsewhere, because its load is high", c.Name, 100*d.Shed)
+			f.Add(trouble.ColoSheds, c.Name,
+				"colo %s sends %.0f %% of its clients elsewhere, because its load is high", c.Name, 100*d.Shed)
 		}
 	}
 }
@@ -258,24 +279,27 @@ func demandProblems(f *api.Findings, colos []api.Colo) {
 // zoneProblems reports zones that are not served as they should be.
 func zoneProblems(f *api.Findings, zones []api.Zone) {
 	for _, z := range zones {
-		switch {
+		switch name := strings.TrimSuffix(z.Origin, "."); {
 		case z.Error == "":
 		case z.Origin == "":
-			f.Warn("%s", z.Error)
+			f.Add(trouble.ZoneFileRefused, z.File, "%s", z.Error)
 		case z.Source == "follow":
-			f.Warn("zone %s is out of date: %s", z.Origin, z.Error).
-				Do("check the followed node; to edit the zone without it: leeward zone convert %s --to api",
-					strings.TrimSuffix(z.Origin, "."))
+			f.Add(trouble.ZoneOutdated, name, "zone %s is out of date: %s", z.Origin, z.Error).
+				Do("check the followed node; to edit the zone without it: leeward zone convert %s --to api", name)
 		case z.Source != "file":
-			f.Warn("zone %s is out of date: %s", z.Origin, z.Error).Do("check the zone's primary, and that it allows transfers to this node")
+			f.Add(trouble.ZoneOutdated, name, "zone %s is out of date: %s", z.Origin, z.Error).
+				Do("check the zone's primary, and that it allows transfers to this node")
 		case z.Loaded.IsZero():
-			f.Users("NOT SERVED (SERVFAIL): %s", z.Error).Do("%s", repairFile(z))
+			f.Add(trouble.ZoneNotServed, name, "NOT SERVED (SERVFAIL): %s", z.Error).Do("%s", repairFile(z))
 		case z.Held:
-			f.Warn("%s", strings.TrimPrefix(z.Error, "zone ")).Do("see what it would change: leeward zone diff %s", strings.TrimSuffix(z.Origin, "."))
+			f.Add(trouble.ZoneHeld, name, "%s", strings.TrimPrefix(z.Error, "zone ")).
+				Do("see what it would change: leeward zone diff %s", name)
 		case strings.Contains(z.Error, " is gone"): // the error says what to do
-			f.Warn("serial %d of %s is still served: %s", z.Serial, util.Clock(z.Loaded, time.Now()), z.Error)
+			f.Add(trouble.ZoneFileRefused, name,
+				"serial %d of %s is still served: %s", z.Serial, util.Clock(z.Loaded, time.Now()), z.Error)
 		default:
-			f.Warn("edit not loaded, serial %d of %s is still served: %s", z.Serial, util.Clock(z.Loaded, time.Now()), z.Error).
+			f.Add(trouble.ZoneFileRefused, name, "edit not loaded, serial %d of %s is still served: %s", z.Serial,
+				util.Clock(z.Loaded, time.Now()), z.Error).
 				Do("%s", repairFile(z))
 		}
 	}
@@ -297,12 +321,13 @@ func (z *Zones) warnings(f *api.Findings) {
 		for _, w := range s.Warnings {
 			if w.Strict && shown < mostLines {
 				shown++
-				f.Warn("%s", w).Do("correct the zone file; no reload is needed")
+				f.Add(trouble.ZoneWarning, s.Origin.Bare(), "%s", w).Do("correct the zone file; no reload is needed")
 			}
 		}
 	}
 	if after, err := z.Store.Late(); err != nil {
-		f.Warn("edits of zone files are loaded only after %s: %s", after, err).Do("raise that limit with sysctl")
+		f.Add(trouble.EditsLate, trouble.ThisNode, "edits of zone files are loaded only after %s: %s", after, err).
+			Do("raise that limit with sysctl")
 	}
 }
 
@@ -310,7 +335,8 @@ func (z *Zones) warnings(f *api.Findings) {
 func MapProblems(f *api.Findings, files []api.GeoFile) {
 	for _, g := range files {
 		if g.Error != "" {
-			f.Warn("edit not loaded, steering.geo.%s of %s is still in use: %s", g.Key, util.Clock(g.Loaded, time.Now()), g.Error).
+			f.Add(trouble.ConfigRefused, g.File, "edit not loaded, steering.geo.%s of %s is still in use: %s", g.Key,
+				util.Clock(g.Loaded, time.Now()), g.Error).
 				Do("correct %s; no reload is needed", g.File)
 		}
 	}
@@ -323,7 +349,7 @@ func (c *Control) noteClientMap(f *api.Findings) {
 		return
 	}
 	for _, note := range clients.Notes(view.Zones) {
-		f.Note("%s", note)
+		f.Add(trouble.ClientMap, trouble.ThisNode, "%s", note)
 	}
 }
 
@@ -333,7 +359,9 @@ func challengeProblems(f *api.Findings, challenges []api.Challenge) {
 	for _, c := range challenges {
 		if !known[c.Problem] {
 			known[c.Problem] = true
-			f.Warn("this node does not answer the challenge at %s: %s", strings.TrimSuffix(c.Name, "."), c.Problem)
+			name := strings.TrimSuffix(c.Name, ".")
+			f.Add(trouble.ChallengeUnanswered, name,
+				"this node does not answer the challenge at %s: %s", name, c.Problem)
 		}
 	}
 }
@@ -352,19 +380,23 @@ func disagreements(f *api.Findings, members []cluster.Member) {
 			ignoringBorders = append(ignoringBorders, m.Name)
 		}
 		if incidents.Disagrees(m) {
-			f.Warn("node %s has disagreed with the verdicts of this node for %s", m.Name, util.Seconds(m.Differs))
+			f.Add(trouble.Disagrees, m.Name,
+				"node %s has disagreed with the verdicts of this node for %s", m.Name, util.Seconds(m.Differs))
 		}
 		if m.ClockSkew.Abs() > incidents.ClocksApart {
-			f.Warn("the clock of node %s differs from this node's by %s", m.Name, util.Seconds(m.ClockSkew)).
+			f.Add(trouble.ClockDiffers, m.Name,
+				"the clock of node %s differs from this node's by %s", m.Name, util.Seconds(m.ClockSkew)).
 				Do("check NTP on %s and here", m.Name)
 		}
 	}
 	if len(older) > 0 {
-		f.Note("an older release runs on %s: until all are upgraded, clients may stay on uplinks that lose only "+
-			"some connections, and that release takes IPv4 and IPv6 out when one fails", firstOf(older))
+		f.Add(trouble.OlderReleaseRuns, older[0],
+			"an older release runs on %s: until all are upgraded, clients may stay on uplinks that lose only "+
+				"some connections, and that release takes IPv4 and IPv6 out when one fails", firstOf(older))
 	}
 	if len(ignoringBorders) > 0 {
-		f.Note("an older release runs on %s: it does not notice loss at the border of an upstream",
+		f.Add(trouble.OlderReleaseRuns, ignoringBorders[0],
+			"an older release runs on %s: it does not notice loss at the border of an upstream",
 			firstOf(ignoringBorders))
 	}
 }
@@ -439,10 +471,12 @@ func (c *Control) aliasProblems(f *api.Findings) {
 				why = e.Reason
 			}
 		}
-		f.Users("%s answers SERVFAIL: %s", s.Owner.Bare(), why).Do("see where the ALIAS leads: leeward explain %s", s.Owner.Bare())
+		f.Add(trouble.AliasFails, s.Owner.Bare(), "%s answers SERVFAIL: %s", s.Owner.Bare(), why).
+			Do("see where the ALIAS leads: leeward explain %s", s.Owner.Bare())
 	}
 	if more := len(failing) - mostLines; more > 0 {
-		f.Users("%d more names with an ALIAS answer SERVFAIL", more).Do("see the outside names: leeward status --all")
+		f.Add(trouble.AliasFails, trouble.ThisNode, "%d more names with an ALIAS answer SERVFAIL", more).
+			Do("see the outside names: leeward status --all")
 	}
 	c.Zones.Hosts.NoteValidation(f, all.signed)
 }

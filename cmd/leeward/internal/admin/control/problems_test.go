@@ -2,6 +2,7 @@ package control
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,8 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -87,7 +90,7 @@ func TestOlderReleasesAreOneNote(t *testing.T) {
 	if len(got) != 1 || !strings.HasPrefix(got[0].Text, "an older release runs on ns1, ns3: ") || api.Wrong(got) {
 		t.Errorf("%+v", got)
 	}
-	f.Warn("the clock of node ns1 differs")
+	f.Add(trouble.ClockDiffers, "ns1", "the clock of node ns1 differs")
 	if got := f.ByLevel(); !api.Wrong(got) || got[1].Level != api.LevelNote {
 		t.Errorf("with a problem: %+v", got)
 	}
@@ -110,7 +113,8 @@ func TestLossThatHasEnded(t *testing.T) {
 			Colos:     []api.Colo{{Name: "lhr", Uplinks: []api.Uplink{worst}}, {Name: "iad", Uplinks: []api.Uplink{lossy}}},
 			Upstreams: []api.Upstream{{Name: "northway", Verdict: steering.UpstreamFailing, Evidence: &api.Evidence{Down: []string{"lhr", "iad"}, Lossy: true}}},
 		})
-		if got := f.ByLevel(); len(got) != 1 || !strings.HasSuffix(got[0].Text, ": "+row.text) || got[0].Do != row.do {
+		got := api.Shown(f.ByLevel(), "ns1")
+		if len(got) != 1 || !strings.HasSuffix(got[0].Text, ": "+row.text) || got[0].Do != row.do {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -143,7 +147,7 @@ func TestAddressesThatWorkInPartOrAgain(t *testing.T) {
 	f := &api.Findings{}
 	allChecksFail(f, st)
 	nameProblems(f, st, &effect.Report{})
-	serviceProblems(f, st)
+	serviceProblems(f, st, nil)
 
 	want := []string{
 		"www: no address is up, clients get those that work only in part (192.0.2.1)",
@@ -151,23 +155,52 @@ func TestAddressesThatWorkInPartOrAgain(t *testing.T) {
 		"www: 192.0.2.1 is at-risk: 502; it gets clients only if nothing is better",
 	}
 	if got := f.ByLevel(); !slices.EqualFunc(got, want, func(f api.Finding, text string) bool { return f.Text == text }) {
-		t.Errorf("%q", got)
+		t.Errorf("%+v", got)
 	}
 }
 
 func TestRateLimitNeedsNoRepair(t *testing.T) {
 	st := api.Status{ServiceCounts: api.ServiceCounts{Total: 4, Down: 4}}
-	for _, s := range []api.Service{{}, {Colo: "ams"}, {Source: "east"}, {Source: "east"}} {
+	for _, s := range []api.Service{{}, {Colo: "ams", Address: "192.0.2.1"}, {Source: "east"}, {Source: "east"}} {
 		s.Verdict, s.Limited = steering.Down, true
 		st.Services = append(st.Services, s)
 	}
 
 	f := &api.Findings{}
 	allChecksFail(f, st)
-	serviceProblems(f, st)
+	serviceProblems(f, st, nil)
 
 	isWrong := func(f api.Finding) bool { return f.Do != api.RateLimitAdvice }
 	if got := f.ByLevel(); len(got) != 3 || slices.ContainsFunc(got, isWrong) {
-		t.Errorf("%q", got)
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestOneDeadServerIsOneLine(t *testing.T) {
+	st := api.Status{ServiceCounts: api.ServiceCounts{Total: 14, Down: 7}}
+	for i := range 7 {
+		name := fmt.Sprintf("site%d.example.com", i)
+		st.Services = append(st.Services, api.Service{
+			Check: "http://" + name + "/", Names: []string{name}, NamesTotal: 1, ByAddress: true,
+			Address: "192.0.2.1", Verdict: steering.Down, Reason: "timeout", Silent: true,
+		})
+	}
+
+	f := &api.Findings{}
+	serviceProblems(f, st, nil)
+	reportAbsent(f, "ns1", "dead", hostOf([]netip.Addr{netip.MustParseAddr("192.0.2.1")}))
+	reportAbsent(f, "ns3", "dead", hostOf([]netip.Addr{netip.MustParseAddr("192.0.2.3")}))
+	found := api.Shown(f.ByLevel(), "ns2")
+
+	got := util.Map(found, func(f api.Finding) string { return f.Code.ID(f.Subject) + " " + f.ExplainedBy })
+	want := []string{"server-down/192.0.2.1 ", "node/ns1 server-down/192.0.2.1", "node/ns3 "}
+	if !slices.Equal(got, want) {
+		t.Fatalf("got %q, want %q", got, want)
+	}
+
+	const text = "site0.example.com, site1.example.com, site2.example.com and 4 more: 192.0.2.1 is down: timeout"
+	const do = "check the server 192.0.2.1: it fails 7 checks, such as http://site0.example.com/"
+	if found[0].Text != text || found[0].Do != do {
+		t.Errorf("%+v", found[0])
 	}
 }

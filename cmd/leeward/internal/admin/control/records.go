@@ -14,6 +14,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -107,8 +108,9 @@ func (z *Zones) shadowedProblems(f *api.Findings) {
 
 	slices.Sort(names)
 	for _, name := range names[:min(len(names), mostLines)] {
-		f.Warn("zone %s was created through the API, but now comes from a file or another server: "+
-			"if its serial falls, secondaries keep the old version", name).
+		f.Add(trouble.ZoneShadowed, name,
+			"zone %s was created through the API, but now comes from a file or another server: "+
+				"if its serial falls, secondaries keep the old version", name).
 			Do("give the file the records from leeward zone records %s, and a serial above that of the secondaries; "+
 				"then delete the zone through the API", name)
 	}
@@ -231,7 +233,7 @@ func dynamicProblems(f *api.Findings, st api.Status, directory string, signed ma
 		voterProblems(f, d, st, filepath.Join(directory, "dynamic"))
 		for _, m := range st.Members {
 			if d.Majority && m.State == string(cluster.Alive) && !slices.Contains(d.Members, m.Name) {
-				f.Warn("node %s does not serve the dynamic records", m.Name).
+				f.Add(trouble.LacksRecords, m.Name, "node %s does not serve the dynamic records", m.Name).
 					Do("set the same cluster.voters on %s, open its gossip port for TCP, or upgrade it", m.Name)
 			}
 		}
@@ -244,11 +246,15 @@ func dynamicProblems(f *api.Findings, st api.Status, directory string, signed ma
 		zone := strings.TrimSuffix(z.Origin, ".")
 		if added, is := signed[z.Origin]; is {
 			shown++
-			f.Warn("zone %s is signed in its file: its %d dynamic records are not served, and its serial lacks the %d that updates had added, so secondaries may keep the old version",
+			f.Add(trouble.RecordsHidden, zone,
+				"zone %s is signed in its file: its %d dynamic records are not served, and its serial lacks the %d "+
+					"that updates had added, so secondaries may keep the old version",
 				zone, z.Dynamic, added).Do("raise the serial in the file by more than %d, sign it, then: leeward zone remove-records %s --below", added, zone)
 		} else if z.Hidden > 0 {
 			shown++
-			f.Warn("zone %s: %d of its %d dynamic records are not served, because their target has no address, its file has other records there, or they are errors (see the log)", zone, z.Hidden, z.Dynamic).
+			f.Add(trouble.RecordsHidden, zone,
+				"zone %s: %d of its %d dynamic records are not served, because their target has no address, its file "+
+					"has other records there, or they are errors (see the log)", zone, z.Hidden, z.Dynamic).
 				Do("add the address, correct the file, or remove them; to see them: leeward zone records %s", zone)
 		}
 	}
@@ -279,22 +285,30 @@ func voterProblems(f *api.Findings, d *api.Dynamic, st api.Status, directory str
 	var found api.Added
 	switch {
 	case d.Problem != "":
-		f.Warn("dynamic updates to this node fail: %s", d.Problem).Do("%s", repair(d, directory))
+		f.Add(trouble.UpdatesFail, trouble.ThisNode, "dynamic updates to this node fail: %s", d.Problem).
+			Do("%s", repair(d, directory))
 		return
 	case !d.Majority && len(missing) == 0 && len(members) < 2 && len(d.Members) > 1:
-		f.Warn("dynamic updates fail: this node has no cluster now, but its log needs most of %s", strings.Join(d.Members, ", ")).
+		f.Add(trouble.UpdatesFail, trouble.ThisNode,
+			"dynamic updates fail: this node has no cluster now, but its log needs most of %s",
+			strings.Join(d.Members, ", ")).
 			Do("if the others are gone for good: leeward recover")
 		return
 	case !d.Majority && len(missing) == 0:
-		f.Warn("dynamic updates wait until the voting nodes have chosen a leader").
+		f.Add(trouble.UpdatesFail, trouble.ThisNode,
+			"dynamic updates wait until the voting nodes have chosen a leader").
 			Do("if this lasts for a minute: leeward recover")
 		return
 	case !d.Majority:
-		found = f.Warn("dynamic updates fail: only %s are connected, and %d are needed; missing: %s", count, needed, firstOf(missing))
+		found = f.Add(trouble.UpdatesFail, trouble.ThisNode,
+			"dynamic updates fail: only %s are connected, and %d are needed; missing: %s", count, needed,
+			firstOf(missing))
 	case len(missing) > 0 && len(d.Voters)-len(missing) < needed:
-		found = f.Warn("%s takes dynamic updates in place of the voting nodes; missing: %s", d.Leader, firstOf(missing))
+		found = f.Add(trouble.VotersMissing, trouble.ThisNode,
+			"%s takes dynamic updates in place of the voting nodes; missing: %s", d.Leader, firstOf(missing))
 	case len(missing) > 0:
-		found = f.Warn("only %s are connected, and dynamic updates need %d; missing: %s", count, needed, firstOf(missing))
+		found = f.Add(trouble.VotersMissing, trouble.ThisNode,
+			"only %s are connected, and dynamic updates need %d; missing: %s", count, needed, firstOf(missing))
 	default:
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/incidents/delegations"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -35,16 +36,16 @@ func (c *Control) replacementProblems(f *api.Findings) {
 	}
 
 	for _, r := range replacements(cl, former) {
-		id := "old-address/" + r.Name
 		if !slices.ContainsFunc(c.Cluster.Members(), r.isNewHost) {
-			f.Untested(id) // it must join first
+			f.Untested(trouble.OldAddress, r.Name) // it must join first
 			continue
 		}
 
 		for z := range view.Zones.Each() {
 			if old := r.leftIn(z); len(old) > 0 {
-				f.Warn("the replacement of %s is not finished: zone %s still has its old address %s",
-					r.Name, z.Origin().Bare(), old[0]).Risk(id).
+				f.Add(trouble.OldAddress, r.Name,
+					"the replacement of %s is not finished: zone %s still has its old address %s",
+					r.Name, z.Origin().Bare(), old[0]).
 					Do("keep the old server until you have run on %s: leeward node replace %s %s",
 						c.homeOf(z, cl), joinAddresses(old), joinAddresses(r.Addresses))
 				break

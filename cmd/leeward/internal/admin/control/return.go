@@ -14,6 +14,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -91,7 +92,8 @@ func (c *Control) recordDepartures(view *dnsserver.View) {
 func (c *Control) unrecordedProblems(f *api.Findings, wanted func(name string) bool) {
 	failed := *cmp.Or(c.unrecorded.Load(), new(map[string]string))
 	if names := util.Filter(slices.Sorted(maps.Keys(failed)), wanted); len(names) > 0 {
-		f.Warn("%s", failed[names[0]]).Do("drain what must not get clients again: leeward drain address:IP, or host:NAME")
+		f.Add(trouble.FailoverUnrecorded, names[0], "%s", failed[names[0]]).
+			Do("drain what must not get clients again: leeward drain address:IP, or host:NAME")
 	}
 }
 
@@ -219,19 +221,25 @@ func (c *Control) leftProblems(f *api.Findings, left []api.Left, effects *effect
 		l.Name = effects.Known(l.Name)
 		switch l.State {
 		case api.LeftRecovered:
-			f.Cause("%s: %s is up again, but clients stay away (return=manual); %s", l.Name, l.Left, why).
+			f.Add(trouble.AwaitsReturn, l.Name,
+				"%s: %s is up again, but clients stay away (return=manual); %s", l.Name, l.Left, why).
 				Do("when its data is up to date, send clients back: %s", command)
 		case api.LeftInUse:
-			f.Cause("%s: clients get %s again, because nothing else is up; they leave it when another recovers; %s",
+			f.Add(trouble.AwaitsReturn, l.Name,
+				"%s: clients get %s again, because nothing else is up; they leave it when another recovers; %s",
 				l.Name, l.Left, why).Do("to keep clients on %s: %s", l.Left, command)
 		case api.LeftFailing:
-			f.Note("%s: clients will not return to %s by themselves (return=manual); %s", l.Name, l.Left, why)
+			f.Add(trouble.WillNotReturn, l.Name,
+				"%s: clients will not return to %s by themselves (return=manual); %s", l.Name, l.Left, why)
 		default:
-			f.Note("%s: clients once left %s, which has no effect with the present zone; forget it with: %s", l.Name, l.Left, command)
+			f.Add(trouble.WillNotReturn, l.Name,
+				"%s: clients once left %s, which has no effect with the present zone; forget it with: %s", l.Name,
+				l.Left, command)
 		}
 	}
 	if more := len(left) - api.ListedFirst; more > 0 {
-		f.Warn("clients have left %d more addresses (return=manual)", more).Do("see all: leeward status --all")
+		f.Add(trouble.ManyLeft, trouble.ThisNode, "clients have left %d more addresses (return=manual)", more).
+			Do("see all: leeward status --all")
 	}
 }
 

@@ -10,10 +10,11 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/effect/weak"
 	"leeward/cmd/leeward/internal/incidents/delegations"
-	"leeward/cmd/leeward/internal/incidents/risks"
 	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 // FindRisks adds the findings that may be risks. The status has them too.
@@ -24,6 +25,29 @@ func (c *Control) FindRisks(f *api.Findings) {
 		c.memberProblems(f)
 	}
 	c.replacementProblems(f)
+	c.certificateProblems(f)
+	c.stateProblems(f)
+}
+
+func (c *Control) certificateProblems(f *api.Findings) {
+	// Without incidents.own_zones, any token may be the operator's own.
+	hasCustomers := c.Settings.InForce().Config.Incidents.OwnZones != nil
+	theirs := sync.OnceValue(func() map[steering.TargetID]bool { return c.Effects().CustomerServices() })
+	c.Health.CertificateProblems(f, func(id steering.TargetID) bool { return hasCustomers && theirs()[id] })
+}
+
+// stateProblems reports one risk for all parts of the state that cannot be saved. These must be among the findings.
+func (c *Control) stateProblems(f *api.Findings) {
+	if origin, err := c.Zones.Secondaries.Unsaved(); err != nil {
+		f.Add(trouble.Unsaved, trouble.ThisNode,
+			"cannot save its copy of zone %s, so a restart would lose the last edits: %v", origin.Bare(), err)
+	}
+
+	if first, ok := f.First(trouble.Unsaved); ok {
+		node := c.Config.Node.Name
+		f.Add(trouble.State, node, "node %s %s", node, first.Text).
+			Do("make %s writable on %s, with free space on its disk", c.Config.State.Directory, node)
+	}
 }
 
 // memberProblems reports nodes that are missing, or have another configuration. A node that has left is a problem only
@@ -33,49 +57,67 @@ func (c *Control) memberProblems(f *api.Findings) {
 	needed := c.neededNodes(members)
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
 		if !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == name }) {
-			reportAbsent(f, name, "not heard")
+			reportAbsent(f, name, "not heard", hostOf(needed[name]))
 		}
 	}
 
 	for _, m := range members {
 		if m.State != cluster.Alive {
-			f.Untested("lag/" + m.Name)
+			f.Untested(trouble.Lag, m.Name)
 		}
 
 		shown, isNeeded := member(m), needed[m.Name] != nil
+		host := hostOf(append(util.Map(m.Addrs, netip.AddrPort.Addr), needed[m.Name]...))
 		isRollingOut := m.Delayed || c.Settings.Trying()
 		switch {
 		case m.State == cluster.Left && isNeeded:
-			reportAbsent(f, m.Name, "stopped")
+			reportAbsent(f, m.Name, "stopped", host)
 		case m.State == cluster.Dead && isNeeded:
-			reportAbsent(f, m.Name, "dead, last heard "+shown.HeartbeatAge+" ago")
+			reportAbsent(f, m.Name, "dead, last heard "+shown.HeartbeatAge+" ago", host)
 		case m.State == cluster.Dead, m.State == cluster.Suspect:
-			f.Warn("node %s is %s, last heard %s ago", m.Name, m.State, shown.HeartbeatAge).
+			f.Add(trouble.NodeSilent, m.Name, "node %s is %s, last heard %s ago", m.Name, m.State, shown.HeartbeatAge).
+				At(host).
 				Do("see whether %s runs: %s", m.Name, supervisor.Here().Status)
-			f.Untested(risks.KindNode + "/" + m.Name)
+			f.Untested(trouble.NodeGone, m.Name)
 		case m.State != cluster.Alive:
 		case shown.ZonesBehind > 0:
-			f.Warn("node %s lags behind the node it follows: %s", m.Name, oldZones(shown)).
-				Risk("lag/"+m.Name).Do("see why on %s: leeward status", m.Name)
+			f.Add(trouble.Lag, m.Name, "node %s lags behind the node it follows: %s", m.Name, oldZones(shown)).
+				Do("see why on %s: leeward status", m.Name)
 		case shown.NetworkDigest != "" && shown.NetworkDigest != own && !isRollingOut:
-			f.Warn("node %s has another network configuration than %s", m.Name, c.Config.Node.Name).
-				Risk("network/nodes").
+			f.Add(trouble.Network, "nodes",
+				"node %s has another network configuration than %s", m.Name, c.Config.Node.Name).
 				Do("put the same configuration on all nodes, then on each: leeward reload --config-too")
 		}
 	}
 
 	alive := util.Count(members, func(m cluster.Member) bool { return m.State == cluster.Alive })
 	if alive < len(members) {
-		f.Untested("network/")
+		f.AllUntested(trouble.Network)
 	}
 	if cl := c.Config.Cluster; cl.HasPeers() && alive <= 1 {
-		f.Warn("no other node is heard, though the configuration lists some").
+		f.Add(trouble.NoPeers, trouble.ThisNode, "no other node is heard, though the configuration lists some").
+			At(c.hostOfOnlyPeer()).
 			Do("check port %d (UDP and TCP) between the nodes, and the log", cl.Listen.Port())
 	}
 }
 
-func reportAbsent(f *api.Findings, node, how string) {
-	f.Warn("node %s is %s, so resolvers may have one name server less", node, how).Risk(risks.KindNode+"/"+node).
+// hostOf returns the site of a node with some addresses.
+func hostOf(addrs []netip.Addr) trouble.Site {
+	return trouble.Site{Addresses: util.Map(addrs, netip.Addr.String)}
+}
+
+// hostOfOnlyPeer returns the site of the other node if there are two, or else none.
+func (c *Control) hostOfOnlyPeer() trouble.Site {
+	peers := util.Filter(c.Nodes(), func(n delegations.Node) bool { return n.Name != c.Config.Node.Name })
+	if len(peers) != 1 {
+		return trouble.Site{}
+	}
+	return hostOf(peers[0].Addrs)
+}
+
+func reportAbsent(f *api.Findings, node, how string, host trouble.Site) {
+	f.Add(trouble.NodeGone, node, "node %s is %s, so resolvers may have one name server less", node, how).
+		At(host).
 		Do("see whether %s runs: %s. If not, start it. "+
 			"If it is gone for good, set up a new server, and run on another node: "+
 			"leeward node replace %[1]s NEW-ADDRESS. "+

@@ -17,6 +17,7 @@ import (
 	"leeward/cmd/leeward/internal/incidents/risks"
 	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/delegation"
@@ -33,34 +34,36 @@ const broken = "the domain has moved here, but its delegation is wrong: "
 func (c *Control) setupProblems(f *api.Findings, level string) {
 	cl := c.Config.Cluster
 	if c.Waiting() {
-		f.Warn("waiting for %s to join", cl.Nodes[1].Name).
+		f.Add(trouble.AwaitsJoin, cl.Nodes[1].Name, "waiting for %s to join", cl.Nodes[1].Name).
 			Do("open port %d (UDP and TCP) between the nodes, and run on %s: %s", cl.Listen.Port(), cl.Nodes[1].Name,
 				supervisor.Here().Join)
 	}
 	step, _ := c.step.Load().(string)
-	isOfDelegation := func(r risks.Risk) bool { return slices.Contains(risks.DelegationKinds(), risks.Kind(r.ID)) }
+	isOfDelegation := func(r risks.Risk) bool { return delegations.Finds(r.Kind()) }
 	if c.Setup.Is(state.Done) && slices.ContainsFunc(c.Risks.Open(), isOfDelegation) {
 		step = "" // it says that the name is live
 	}
 	if level == api.EffectDown && strings.HasPrefix(step, "next step") {
-		f.Note("do not take the next step before a server is up")
+		f.Add(trouble.NextStep, trouble.ThisNode, "do not take the next step before a server is up")
 	}
 	if strings.HasPrefix(step, broken) {
-		f.Warn("%s", step)
+		f.Add(trouble.SetupBroken, trouble.ThisNode, "%s", step)
 		step = ""
 	}
 	for line := range strings.Lines(step) {
-		f.Note("%s", strings.TrimSpace(line))
+		f.Add(trouble.NextStep, trouble.ThisNode, "%s", strings.TrimSpace(line))
 	}
 
 	switch {
 	case !c.Config.Cluster.IsFromInit():
 	case c.lacksTarget():
-		f.Note("nobody is notified of a failure: set incidents.webhooks on each node (docs/reference/notifications.md)")
+		f.Add(trouble.NoTarget, trouble.ThisNode,
+			"nobody is notified of a failure: set incidents.webhooks on each node (docs/reference/notifications.md)")
 	default:
 		others := util.Filter(c.Cluster.Members(), func(m cluster.Member) bool { return m.Name != c.Config.Node.Name })
 		if len(others) > 0 && util.Count(others, func(m cluster.Member) bool { return c.saysNoTarget(m.Name) }) == len(others) {
-			f.Warn("nobody is notified if this host fails: node %s has no incidents.webhooks", others[0].Name).
+			f.Add(trouble.PeersLackTarget, others[0].Name,
+				"nobody is notified if this host fails: node %s has no incidents.webhooks", others[0].Name).
 				Do("run there: leeward sync. Or set the same there, and run: leeward reload --config-too")
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -261,7 +262,8 @@ func (c *Control) noteCustomers(f *api.Findings) {
 	i, served := c.Settings.InForce().Config.Incidents, c.Zones.Current().WithRecords
 	for _, entry := range i.OwnZones {
 		if !strings.HasPrefix(entry, "*") && served.Zone(derive.Name(entry)) == nil {
-			f.Warn("incidents.own_zones has %s, but there is no such zone", entry).Do("correct or remove the entry")
+			f.Add(trouble.NoSuchZone, entry, "incidents.own_zones has %s, but there is no such zone", entry).
+				Do("correct or remove the entry")
 		}
 	}
 	if i.OwnZones != nil || len(i.Webhooks) == 0 {
@@ -270,8 +272,9 @@ func (c *Control) noteCustomers(f *api.Findings) {
 
 	for _, z := range served.All() {
 		if z.Steered() > 0 && c.OfCustomer(z.Origin()) {
-			f.Note("failed servers in zones of tokens, such as %s, page you: to leave out customers, "+
-				`list your zones in incidents.own_zones (["*"]: all are yours)`, z.Origin().Bare())
+			f.Add(trouble.CustomersPage, z.Origin().Bare(),
+				"failed servers in zones of tokens, such as %s, page you: to leave out customers, "+
+					`list your zones in incidents.own_zones (["*"]: all are yours)`, z.Origin().Bare())
 			return
 		}
 	}

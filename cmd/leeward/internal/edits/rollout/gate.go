@@ -16,6 +16,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/node/crash"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -383,7 +384,8 @@ func (g *Gate) Problems(f *api.Findings, e Edits) {
 	delete(withdrawn, crashedHere)
 
 	for _, reason := range slices.Sorted(maps.Keys(withdrawn)) {
-		f.Warn("edits were withdrawn on all nodes, because %s: %s", reason, firstFew(withdrawn[reason])).
+		f.Add(trouble.EditWithdrawn, trouble.ThisNode,
+			"edits were withdrawn on all nodes, because %s: %s", reason, firstFew(withdrawn[reason])).
 			Do("correct these zones, or serve their edits on all nodes: leeward reload ZONE --everywhere")
 	}
 	if len(waiting) > 0 {
@@ -391,10 +393,11 @@ func (g *Gate) Problems(f *api.Findings, e Edits) {
 		if e.Delay == 0 { // others need not wait for a delayed node
 			command += " --everywhere"
 		}
-		f.Note("edits are served later: %s. To serve one now: %s", firstFew(waiting), command)
+		f.Add(trouble.EditWaits, trouble.ThisNode,
+			"edits are served later: %s. To serve one now: %s", firstFew(waiting), command)
 	}
 	if why := g.canary.Load().away; why != "" {
-		f.Warn("edits are served without a trial, because the canary %s", why).
+		f.Add(trouble.CanaryAway, trouble.ThisNode, "edits are served without a trial, because the canary %s", why).
 			Do("start the canary, or name another node in canary.node")
 	}
 
@@ -402,10 +405,12 @@ func (g *Gate) Problems(f *api.Findings, e Edits) {
 		g.crashes.Crashes, util.Clock(g.crashes.Since, time.Now()))
 	switch {
 	case len(suspects) > 0:
-		f.Warn("%s: the last edits of these zones are not served: %s", crashed, firstFew(suspects)).
+		f.Add(trouble.Crashes, trouble.ThisNode,
+			"%s: the last edits of these zones are not served: %s", crashed, firstFew(suspects)).
 			Do("correct these zones; to serve one as it is: leeward reload ZONE")
 	case g.crashes.Persists() && time.Since(g.crashes.Until) < crash.WellAfter:
-		f.Warn("%s", crashed).Do("report the bug with the log of the server, %s", util.ReportInPublic)
+		f.Add(trouble.Crashes, trouble.ThisNode, "%s", crashed).
+			Do("report the bug with the log of the server, %s", util.ReportInPublic)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
@@ -347,24 +348,30 @@ func (k *Keeper) FileProblems(f *api.Findings) {
 		if r.Start {
 			text = "THE CONFIGURATION IS REFUSED, and the last good one, of %s, is in use instead: %s"
 		}
-		f.Warn(text, util.Clock(r.Since, time.Now()), first).
+		f.Add(trouble.ConfigRefused, k.Config.Source.File, text, util.Clock(r.Since, time.Now()), first).
 			Do("correct %s, then: leeward reload --config-too", k.Config.Source.File)
 		if len(r.Gone) > 0 {
-			f.Warn("not valid until the configuration is corrected: %s", strings.Join(r.Gone, "; "))
+			f.Add(trouble.ConfigRefused, k.Config.Source.File,
+				"not valid until the configuration is corrected: %s", strings.Join(r.Gone, "; "))
 		}
 	} else if file := k.Newest().Config.Source.Edited(); file != "" {
-		f.Warn("the configuration has changed, but is not in use: %s", file).Do("leeward reload --config-too")
+		f.Add(trouble.ConfigNotInUse, file, "the configuration has changed, but is not in use: %s", file).
+			Do("leeward reload --config-too")
 	} else if parts := NeedRestart(k.Config, k.InForce().Config); len(parts) > 0 {
-		f.Warn("parts of the configuration need a restart: %s", strings.Join(parts, ", ")).
+		f.Add(trouble.ConfigNotInUse, k.Config.Source.File,
+			"parts of the configuration need a restart: %s", strings.Join(parts, ", ")).
 			Do("restart this node: %s", supervisor.Here().Restart)
 	}
 
 	if k.LostKey() {
-		f.Warn("cluster.key_file no longer has the gossip key in use: a restart would cut this node off").
+		f.Add(trouble.KeyFileChanged, trouble.ThisNode,
+			"cluster.key_file no longer has the gossip key in use: a restart would cut this node off").
 			Do("restore the file and use leeward keys rotate, or restart all nodes with the new key")
 	}
 	if why, _ := k.unsavable.Load().(string); why != "" && k.FallBack {
-		f.Warn("cannot save all of the configuration for a start with --last-good: %s", strings.ReplaceAll(why, "\n", "; ")).
+		f.Add(trouble.Unsaved, trouble.ThisNode,
+			"cannot save all of the configuration for a start with --last-good: %s",
+			strings.ReplaceAll(why, "\n", "; ")).
 			Do("make %s writable, with free space", k.state)
 	}
 }
@@ -381,8 +388,9 @@ func (k *Keeper) PendingProblems(f *api.Findings) {
 		what = "a changed file of steering.geo"
 	}
 	if p.Fate == rollout.Withdrawn {
-		f.Warn("%s is %s", what, p.words()).Do("correct it, or accept it on each node: leeward reload --now")
+		f.Add(trouble.EditWithdrawn, trouble.ThisNode, "%s is %s", what, p.words()).
+			Do("correct it, or accept it on each node: leeward reload --now")
 		return
 	}
-	f.Note("%s is %s. To apply it now: leeward reload --now", what, p.words())
+	f.Add(trouble.EditWaits, trouble.ThisNode, "%s is %s. To apply it now: leeward reload --now", what, p.words())
 }

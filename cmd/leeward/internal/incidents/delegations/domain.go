@@ -8,7 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/effect"
-	"leeward/cmd/leeward/internal/incidents/risks"
+	"leeward/internal/trouble"
 )
 
 // withoutHoster returns the result for a name whose DNS hoster was not found, for the reason why. Resolvers may fail
@@ -32,7 +32,7 @@ func (t *test) withoutHoster(ctx context.Context, name, why string) *result {
 		domain = name[at:]
 	}
 
-	f := fault{id: risks.KindDomain + "/" + bare(domain), isOutage: true}
+	f := fault{kind: trouble.Domain, subject: bare(domain), isOutage: true}
 	switch {
 	case dns.CountLabel(domain) < 2:
 		return &result{untested: why}

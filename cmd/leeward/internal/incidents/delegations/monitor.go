@@ -19,6 +19,7 @@ import (
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents/risks"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -163,7 +164,7 @@ func (m *Monitor) replan(mayForget bool) {
 func (m *Monitor) followTrouble(seen map[[2]string]bool) map[[2]string]bool {
 	causes := m.opts.Troubled()
 	for _, r := range m.opts.Risks.Open() {
-		causes[r.ID] = []string{dns.Fqdn(risks.Subject(r.ID))}
+		causes[r.ID] = []string{dns.Fqdn(r.Subject())}
 	}
 
 	known := map[[2]string]bool{}
@@ -393,34 +394,34 @@ func (m *Monitor) Problems(f *api.Findings, inSetup bool) {
 	m.publish() // a result without its summary would end a risk
 	m.summary.Load().report(f, inSetup)
 	for _, r := range m.listed {
-		if m.lacksResult(r.ID) {
-			f.Untested(r.ID)
+		if m.lacksResult(r) {
+			f.Untested(r.Kind(), r.Subject())
 		}
 	}
 }
 
 // lacksResult reports whether a risk belongs to this package, and may still last. The caller has the lock.
-func (m *Monitor) lacksResult(id string) bool {
-	kind, name := risks.Kind(id), dns.Fqdn(risks.Subject(id))
+func (m *Monitor) lacksResult(r risks.Risk) bool {
+	kind, name := r.Kind(), dns.Fqdn(r.Subject())
 	lacks := func(s subject) bool { return m.schedule[s] != nil && m.results[s] == nil }
 	isSite := func(s subject) bool { return s.isSite && lacks(s) }
 
 	switch {
-	case !slices.Contains(risks.DelegationKinds(), kind):
+	case !Finds(kind):
 		return false
 	case m.zones == nil:
 		return len(m.opts.Resolvers()) > 0
-	case kind == risks.KindDomain:
+	case kind == trouble.Domain:
 		isBelow := func(s subject) bool { return dns.IsSubDomain(name, s.name) && lacks(s) }
 		return slices.ContainsFunc(m.urgent, isBelow) || slices.ContainsFunc(m.others, isBelow)
-	case kind == risks.KindServer && slices.ContainsFunc(slices.Collect(maps.Values(m.results)), hasRight(name)):
+	case kind == trouble.NameServer && slices.ContainsFunc(slices.Collect(maps.Values(m.results)), hasRight(name)):
 		return false
-	case kind == risks.KindServer, name == "more.":
+	case kind == trouble.NameServer, r.Subject() == risks.More:
 		return len(m.results) < len(m.schedule)
 	case m.hasSites[name] && slices.ContainsFunc(m.urgent, isSite):
 		return true
 	}
-	return lacks(subject{name, kind == risks.KindCNAME || kind == risks.KindSite})
+	return lacks(subject{name, kind == trouble.CNAME || kind == trouble.SiteLost})
 }
 
 func hasRight(host string) func(*result) bool {

@@ -8,7 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/effect"
-	"leeward/cmd/leeward/internal/incidents/risks"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -24,7 +24,8 @@ func (t *test) site(ctx context.Context, site, was string) *result {
 	do := fmt.Sprintf("at the DNS hoster, change the record into this one (at Cloudflare: DNS only): %s CNAME %s",
 		bare(site), was)
 	lost := func(format string, args ...any) *result {
-		f := fault{id: risks.KindSite + "/" + bare(site), text: fmt.Sprintf(format, args...), do: do, isOutage: true}
+		f := fault{kind: trouble.SiteLost, subject: bare(site), text: fmt.Sprintf(format, args...), do: do,
+			isOutage: true}
 		return &result{stray: effect.Lost, faults: []fault{f}}
 	}
 
@@ -50,7 +51,7 @@ func (t *test) site(ctx context.Context, site, was string) *result {
 		case found.Alias != "":
 			name = found.Alias
 		case len(found.Addrs) > 0:
-			f := fault{id: risks.KindCNAME + "/" + bare(site), text: bypassText(site, name, found.Addrs), do: do}
+			f := fault{kind: trouble.CNAME, subject: bare(site), text: bypassText(site, name, found.Addrs), do: do}
 			f.do += " If the hoster only flattens that record, accept this risk"
 			return &result{stray: effect.Bypassed, faults: []fault{f}, addrs: found.Addrs}
 		case name == site:

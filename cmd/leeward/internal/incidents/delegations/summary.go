@@ -10,6 +10,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents/risks"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -51,12 +52,12 @@ func (k knowledge) resultOf(s subject) *result {
 		return own
 	}
 
-	strays := map[string]effect.StrayKind{risks.KindDelegation: effect.Lost, risks.KindDS: effect.Lost}
+	strays := map[trouble.Kind]effect.StrayKind{trouble.Delegation: effect.Lost, trouble.DS: effect.Lost}
 	if s.isSite {
-		strays = map[string]effect.StrayKind{risks.KindSite: effect.Lost, risks.KindCNAME: effect.Bypassed}
+		strays = map[trouble.Kind]effect.StrayKind{trouble.SiteLost: effect.Lost, trouble.CNAME: effect.Bypassed}
 	}
 	for _, r := range k.listed {
-		if stray := strays[risks.Kind(r.ID)]; stray != 0 && !r.Accepted && risks.Subject(r.ID) == bare(s.name) {
+		if stray := strays[r.Kind()]; stray != 0 && !r.Accepted && r.Subject() == bare(s.name) {
 			return &result{stray: stray}
 		}
 	}
@@ -156,7 +157,7 @@ func (s *summary) addSite(k knowledge, site subject, r *result) {
 func afterZone(r *result, zone string) *result {
 	changed := *r
 	changed.faults = util.Map(r.faults, func(f fault) fault {
-		if risks.Kind(f.id) != risks.KindDomain {
+		if f.kind != trouble.Domain {
 			f.do = "first repair the delegation of " + bare(zone) + ", and only then restore the CNAME"
 		}
 		return f
@@ -179,7 +180,7 @@ func (s *summary) addFaults(k knowledge, r *result, failing []string) effect.Str
 		s.faults = append(s.faults, f)
 	}
 
-	if r.stray != 0 && len(r.faults) > 0 && k.accepts(r.faults[0].id) {
+	if r.stray != 0 && len(r.faults) > 0 && k.accepts(r.faults[0].id()) {
 		return effect.NotLive
 	}
 	return r.stray
@@ -201,21 +202,24 @@ func (s *summary) hasStrays() bool {
 // report adds the findings. inSetup says that the status shows the next step of the set-up anyway.
 func (s *summary) report(f *api.Findings, inSetup bool) {
 	for _, found := range s.faults {
-		add := f.Warn
-		if found.isOutage {
-			add = f.Users
+		finding := api.NewFinding(found.kind, found.subject, found.text, found.do)
+		if !found.isOutage {
+			finding = finding.Unfelt()
 		}
-		add("%s", found.text).Risk(found.id).Do("%s", found.do)
+		f.Put(finding)
 	}
 
 	if len(s.customers) > 0 {
-		f.Note("the delegation is broken for %s of customers: %s. For details: leeward check --delegation ZONE",
+		f.Add(trouble.CustomerDelegation, bare(s.customers[0]),
+			"the delegation is broken for %s of customers: %s. For details: leeward check --delegation ZONE",
 			util.Plural(len(s.customers), "zone"), series(s.customers))
 	}
 	if len(s.notLive) > 0 && !inSetup {
-		f.Note("not live yet, because the DNS hoster or registrar does not send clients here: %s", series(s.notLive))
+		f.Add(trouble.NotLive, bare(s.notLive[0]),
+			"not live yet, because the DNS hoster or registrar does not send clients here: %s", series(s.notLive))
 	}
 	if len(s.untested) > 0 && !inSetup {
-		f.Note("not tested whether clients find %s: %s", series(s.untested), s.why)
+		f.Add(trouble.NotTested, bare(s.untested[0]),
+			"not tested whether clients find %s: %s", series(s.untested), s.why)
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/effect"
-	"leeward/cmd/leeward/internal/incidents/risks"
 	"leeward/cmd/leeward/internal/serving/dnssec"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
 	"leeward/zones"
@@ -43,8 +43,19 @@ type result struct {
 
 // fault is a future risk. If it is an outage, its text lacks the names that fail.
 type fault struct {
-	id, text, do string
-	isOutage     bool
+	kind     trouble.Kind
+	subject  string
+	text, do string
+	isOutage bool
+}
+
+func (f fault) id() string { return f.kind.ID(f.subject) }
+
+// Finds reports whether the tests of this package find a kind of risk.
+func Finds(kind trouble.Kind) bool {
+	return slices.Contains([]trouble.Kind{
+		trouble.Delegation, trouble.Domain, trouble.DS, trouble.NS, trouble.NameServer, trouble.CNAME, trouble.SiteLost,
+	}, kind)
 }
 
 func (r *result) hasOutage() bool {
@@ -289,30 +300,32 @@ func (d delegated) judge() *result {
 	r := &result{live: slices.ContainsFunc(d.servers, server.isUsable)}
 	r.right = d.hosts(func(s server) bool { return !s.isBroken() && !s.foreign && !s.unknown })
 
-	fails := func(kind, text, do string) {
+	fails := func(kind trouble.Kind, text, do string) {
 		r.stray = effect.Lost
-		r.faults = []fault{{id: kind + "/" + zone, text: text, do: do, isOutage: true}}
+		r.faults = []fault{{kind: kind, subject: zone, text: text, do: do, isOutage: true}}
 	}
 	switch {
 	case len(d.servers) == 0:
-		fails(risks.KindDelegation, "the parent zone has no NS records for "+zone,
+		fails(trouble.Delegation, "the parent zone has no NS records for "+zone,
 			"if the domain has not expired, enter at your DNS hoster or registrar: "+d.records(d.own))
 	case !r.live && len(foreign) > 0:
 		r.stray = effect.Bypassed
 		r.faults = []fault{{
-			id:   risks.KindNS + "/" + zone,
-			text: fmt.Sprintf("%s no longer leads to Leeward: it is delegated to %s", zone, series(foreign)),
-			do:   "unless it has moved on purpose, enter only these at your hoster or registrar: " + d.records(d.own),
+			kind:    trouble.NS,
+			subject: zone,
+			text:    fmt.Sprintf("%s no longer leads to Leeward: it is delegated to %s", zone, series(foreign)),
+			do: "unless it has moved on purpose, enter only these at your hoster or registrar: " +
+				d.records(d.own),
 		}}
 	case !r.live && slices.ContainsFunc(broken, func(s server) bool { return s.elsewhere }):
 		r.stray = effect.Bypassed
 		r.faults = util.Map(broken, d.addressFault)
 	case !r.live:
 		all := util.Map(broken, d.addressFault)
-		fails(risks.KindDelegation, "no name server of "+zone+" can be reached; "+all[0].text,
+		fails(trouble.Delegation, "no name server of "+zone+" can be reached; "+all[0].text,
 			strings.Join(util.Map(all, func(f fault) string { return f.do }), "; "))
 	case len(d.badDS) > 0:
-		fails(risks.KindDS, fmt.Sprintf("the DS record of %s (key %s) matches none of its keys, so resolvers that "+
+		fails(trouble.DS, fmt.Sprintf("the DS record of %s (key %s) matches none of its keys, so resolvers that "+
 			"validate reject all answers", zone, series(d.badDS)),
 			"compare the keys of all nodes: leeward dnssec status "+zone+". If one has that key, give the others its "+
 				"zones.signing and secret. Otherwise correct or remove the DS record at your DNS hoster or registrar")
@@ -320,7 +333,7 @@ func (d delegated) judge() *result {
 		r.faults = util.Map(broken, d.addressFault)
 	default:
 		if text, do := d.weakness(foreign); text != "" {
-			r.faults = []fault{{id: risks.KindNS + "/" + zone, text: text, do: do}}
+			r.faults = []fault{{kind: trouble.NS, subject: zone, text: text, do: do}}
 		}
 	}
 	return r
@@ -331,7 +344,7 @@ func (d delegated) judge() *result {
 func (r *result) addSecondaries(d delegated, before *result) {
 	for _, s := range d.servers {
 		host, zone := bare(s.host), bare(d.origin)
-		f := fault{id: risks.KindServer + "/" + host}
+		f := fault{kind: trouble.NameServer, subject: host}
 		lag := ""
 		if s.oldSerial != nil {
 			lag = fmt.Sprint(host, " ", *s.oldSerial)
@@ -399,7 +412,7 @@ func (d delegated) onlyNode() string {
 
 func (d delegated) addressFault(s server) fault {
 	host := bare(s.host)
-	f := fault{id: risks.KindServer + "/" + host, text: "resolvers find no address for the name server " + host}
+	f := fault{kind: trouble.NameServer, subject: host, text: "resolvers find no address for the name server " + host}
 	if len(s.wrong) > 0 {
 		fails := "does not answer for"
 		if s.elsewhere {

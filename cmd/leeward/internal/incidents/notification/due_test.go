@@ -596,7 +596,7 @@ func TestWarningIsResolved(t *testing.T) {
 		var w world
 		var mayEnd atomic.Bool
 		o, requests := w.options("ns1", "ns1"), make(accepting, 20)
-		o.Pace, o.MayEnd = DefaultPace(), func(string) bool { return mayEnd.Load() }
+		o.Pace, o.MayEnd = DefaultPace(), func(_, _ string) bool { return mayEnd.Load() }
 		run(t, NewSender(PerRecipient(Target{ID: "t"}, service, requests)[0], o))
 
 		pager := &pagerDuty{open: map[any]bool{}}

@@ -39,7 +39,7 @@ type Options struct {
 	Logger    *slog.Logger
 
 	Names  func(api.Incident) *api.Effect // for Message.Names; may be nil
-	MayEnd func(key string) bool          // whether a sent key is a warning that this node may end
+	MayEnd func(id, key string) bool      // whether a sent key is of a warning that this node may end
 
 	// Only a target with a delay needs these.
 	Parts        func(api.Incident) []Part      // the failing parts of an open incident
@@ -135,6 +135,9 @@ func (s *Sender) Poke() { util.Signal(s.poke) }
 
 // TargetID returns the ID of the sender's target.
 func (s *Sender) TargetID() string { return s.target.ID }
+
+// TargetName returns the name of the sender's target.
+func (s *Sender) TargetName() string { return s.target.Name }
 
 // Failure returns the error of the last attempt while a notification is not delivered, or "".
 func (s *Sender) Failure() string { return *cmp.Or(s.problem.Load(), new("")) }
@@ -297,7 +300,7 @@ func (s *Sender) incidents(sent history) []api.Incident {
 				i.ID, i.Title = id, i.Title+" (merged into "+i.ID+")"
 			}
 			list = append(list, *i)
-		} else if s.target.Alerts && s.opts.MayEnd(s.target.ID+" "+last) {
+		} else if s.target.Alerts && s.opts.MayEnd(id, s.target.ID+" "+last) {
 			s.ends[id] = cmp.Or(before[id], time.Now().Add(10*time.Minute)) // after a restart, probes must run first
 			list = append(list, api.Incident{ID: id, Title: id, Start: s.ends[id], End: new(s.ends[id])})
 		}

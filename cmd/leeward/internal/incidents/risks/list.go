@@ -11,6 +11,7 @@ import (
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
@@ -92,7 +93,7 @@ func (l *List) revise(isStarting bool) (err error) {
 	f := &api.Findings{}
 	l.opts.Find(f)
 	if isStarting {
-		f.Untested("")
+		f.UntestedIf(func(trouble.Kind, string) bool { return true })
 	}
 
 	s := l.situation()
@@ -105,13 +106,13 @@ func (l *List) revise(isStarting bool) (err error) {
 	return err
 }
 
-// withoutBlips omits the risks that have only just begun, except outages. Otherwise a node that lags for a moment would
-// stay in the status of the others for a whole round.
+// withoutBlips omits the risks that have only just begun, except those that do not wait. Otherwise a node that lags
+// for a moment would stay in the status of the others for a whole round.
 func (l *List) withoutBlips(changed []Risk, now time.Time) (list []Risk) {
 	before := l.seen
 	l.seen = map[string]bool{}
 	for _, r := range changed {
-		isNew := r.Since.Equal(now) && !r.Outage
+		isNew := r.Since.Equal(now) && r.wait() > 0
 		l.seen[r.ID] = isNew
 		if !isNew || before[r.ID] {
 			list = append(list, r)
@@ -155,7 +156,10 @@ func (l *List) accepted() map[string]bool {
 func (l *List) situation() situation {
 	o, accepted := &l.opts, l.accepted()
 	s := situation{node: o.Node, now: o.Cluster.Time(), listed: map[string]Risk{}}
-	s.accepts = func(id string) bool { return accepted[strings.ToLower(id)] || accepted[Kind(id)] }
+	s.accepts = func(id string) bool {
+		kind, _ := trouble.ParseID(id)
+		return accepted[strings.ToLower(id)] || accepted[string(kind)]
+	}
 
 	notes := o.Cluster.Notes(cluster.TopicRisk)
 	for _, n := range notes {
@@ -201,6 +205,13 @@ func (l *List) Open() []Risk { return util.Filter(l.All(), Risk.isOpen) }
 // Acceptance returns a function that reports whether any node accepts a risk at present.
 func (l *List) Acceptance() func(id string) bool { return l.situation().accepts }
 
+// FindsNow reports whether this node finds a risk at this moment. The list may be a few seconds behind.
+func (l *List) FindsNow(id string) bool {
+	f := &api.Findings{}
+	l.opts.Find(f)
+	return slices.ContainsFunc(f.ByLevel(), func(found api.Finding) bool { return cleanID(found.Risk) == id })
+}
+
 // announcements returns a text for each message that targets should have got.
 func (l *List) announcements() (list []string) {
 	now := l.opts.Cluster.Time()
@@ -224,20 +235,16 @@ func (l *List) Complete(f *api.Findings) []api.Finding {
 		if !r.isOpen() || isShown || (s.mayEnd(r) && !f.IsUntested(id)) {
 			continue
 		}
-
-		finding := api.Finding{Level: api.LevelWarning, Text: r.Text, Do: r.Do, Risk: id}
-		if r.Outage {
-			finding.Level = api.LevelUsers
-		}
-		risks = append(risks, finding)
+		risks = append(risks, r.finding())
 	}
 
 	for at, finding := range risks {
 		if s.accepts(finding.Risk) {
-			risks[at] = api.Finding{Level: api.LevelNote, Text: "accepted: " + finding.Text, Risk: finding.Risk}
+			finding.Level, finding.Text, finding.Do = api.LevelNote, "accepted: "+finding.Text, ""
+			risks[at] = finding
 		}
 	}
 
 	others := util.Filter(own, func(f api.Finding) bool { return f.Risk == "" })
-	return api.SortFindings(append(risks, others...))
+	return api.Shown(append(risks, others...), s.node)
 }

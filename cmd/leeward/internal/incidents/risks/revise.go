@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 )
 
 const (
@@ -15,26 +16,8 @@ const (
 	rewordAfter = 10 * time.Minute // some texts have a time or a count, which change all the time
 )
 
-// The kinds of risks that all nodes test alike. So any node may end them while the one that found them is away.
-const (
-	KindNode       = "node"       // a node does not run
-	KindDelegation = "delegation" // resolvers find no name server of a zone
-	KindDomain     = "domain"     // resolvers fail on a domain above a zone or a site
-	KindDS         = "ds"         // resolvers reject the answers of a zone
-	KindNS         = "ns"         // a parent lists too few of a zone's name servers, or others
-	KindServer     = "server"     // a name server has a wrong address
-	KindCNAME      = "cname"      // a site no longer leads to Leeward
-	KindSite       = "site"       // a site leads nowhere
-)
-
-// DelegationKinds returns the kinds that tests of delegations find.
-func DelegationKinds() []string {
-	return []string{KindDelegation, KindDomain, KindDS, KindNS, KindServer, KindCNAME, KindSite}
-}
-
-func isCommon(id string) bool {
-	return Kind(id) == KindNode || slices.Contains(DelegationKinds(), Kind(id))
-}
+// More is the subject of the entry that the risks beyond mostOfKind share.
+const More = "more"
 
 // situation is what a node knows when it revises the list.
 type situation struct {
@@ -65,12 +48,12 @@ func (s situation) limit(findings []api.Finding) (list []api.Finding) {
 	order := func(a, b string) int { return cmp.Or(isNew(a)-isNew(b), cmp.Compare(a, b)) }
 
 	type class struct {
-		kind     string
+		kind     trouble.Kind
 		accepted bool
 	}
-	count, rest := map[class]int{}, map[string][]api.Finding{}
+	count, rest := map[class]int{}, map[trouble.Kind][]api.Finding{}
 	for _, id := range slices.SortedFunc(maps.Keys(byID), order) {
-		c := class{Kind(id), s.accepts(id)}
+		c := class{byID[id].Code, s.accepts(id)}
 		if count[c]++; count[c] <= mostOfKind {
 			list = append(list, byID[id])
 		} else if !c.accepted {
@@ -80,7 +63,7 @@ func (s situation) limit(findings []api.Finding) (list []api.Finding) {
 
 	for _, kind := range slices.Sorted(maps.Keys(rest)) {
 		more := rest[kind][0]
-		more.Risk = kind + "/more"
+		more.Risk, more.Subject = kind.ID(More), More
 		more.Text = fmt.Sprintf("%d more of the kind %s, such as: %s", len(rest[kind]), kind, more.Text)
 		list = append(list, more)
 	}
@@ -158,5 +141,5 @@ func (s situation) confirm(f api.Finding) (Risk, bool) {
 
 func (s situation) mayEnd(r Risk) bool {
 	isAway := !s.isAlive(r.node)
-	return r.node == s.node || (isAway && (isCommon(r.ID) || !s.isMember(r.node)))
+	return r.node == s.node || (isAway && (r.Kind().Row().TestedByAll || !s.isMember(r.node)))
 }

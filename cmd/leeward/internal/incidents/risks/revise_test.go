@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 )
 
 var now = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -35,9 +36,9 @@ func TestRevise(t *testing.T) {
 		return r
 	}
 	finds := func(text string) func(*api.Findings) {
-		return func(f *api.Findings) { f.Warn("%s", text).Risk("a/b") }
+		return func(f *api.Findings) { f.Add("a", "b", "%s", text) }
 	}
-	isOutage := func(f *api.Findings) { f.Users("text").Risk("a/b") }
+	isOutage := func(f *api.Findings) { f.Add("a", "b", "text").Level = api.LevelUsers }
 	none := func(*api.Findings) {}
 
 	for name, row := range map[string]struct {
@@ -54,7 +55,7 @@ func TestRevise(t *testing.T) {
 		"reworded":          {finds("other"), entry("a/b", "self", 1, 0), "open for 2h0m0s, time 1"},
 		"now an outage":     {isOutage, entry("a/b", "self", 1, 0), "open for 2h0m0s, time 2"},
 		"unchanged":         {finds("text"), entry("a/b", "self", 1, 0), ""},
-		"untested":          {func(f *api.Findings) { f.Untested("a/") }, entry("a/b", "self", 1, 0), ""},
+		"untested":          {func(f *api.Findings) { f.AllUntested("a") }, entry("a/b", "self", 1, 0), ""},
 		"repaired":          {none, entry("a/b", "self", 1, 0), "ended"},
 		"of a removed node": {none, entry("a/b", "removed", 1, 0), "ended"},
 		"common":            {none, entry("node/b", "away", 1, 0), "ended"},
@@ -77,8 +78,8 @@ func TestRevise(t *testing.T) {
 func TestOneCauseMakesFewEntries(t *testing.T) {
 	f := &api.Findings{}
 	for i := range 10_000 {
-		f.Warn("text").Risk(fmt.Sprint("a/", i))
-		f.Warn("text").Risk(fmt.Sprint("a/accepted", i))
+		f.Add("a", fmt.Sprint(i), "text")
+		f.Add("a", fmt.Sprint("accepted", i), "text")
 	}
 
 	var ids []string
@@ -94,7 +95,7 @@ func TestOneCauseMakesFewEntries(t *testing.T) {
 
 func TestAnyRiskFitsItsNote(t *testing.T) {
 	f, long := &api.Findings{}, strings.Repeat("ä\n ", 500)
-	f.Users("%s", long).Risk("a/"+long).Do("%s", long)
+	f.Add(trouble.SiteLost, long, "%s", long).Do("%s", long)
 	r := among().revise(f)[0]
 	r.End = now
 

@@ -1,7 +1,7 @@
 // Package risks keeps the one list of what would defeat the next failover.
 //
-// Each part of a node finds its own risks, and marks them with api.Added.Risk. This package stores them in the notes of
-// the cluster. So all nodes have the same list, and a restart changes nothing in it.
+// Each part of a node reports its own findings, and package trouble says which are risks. This package stores those
+// in the notes of the cluster. So all nodes have the same list, and a restart changes nothing in it.
 //
 //	risk.go      an entry, its times, and its note
 //	revise.go    how the findings of a node change the list
@@ -14,13 +14,12 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
 const (
-	// Wait is how long a risk must last before it is notified. A reboot or an upgrade takes less.
-	Wait = 5 * time.Minute
-
 	shortCalm = 30 * time.Second // a risk that returns within this time has not ended
 	longCalm  = time.Hour        // the same, for one that keeps returning
 	manyTimes = 3
@@ -50,22 +49,39 @@ type Risk struct {
 	written time.Time
 }
 
-// Kind returns the part of an ID before the slash.
-func Kind(id string) string {
-	kind, _, _ := strings.Cut(id, "/")
-	return kind
+// Kind returns the kind of a risk.
+func (r Risk) Kind() trouble.Kind { return r.Trouble().Kind }
+
+// Subject returns what a risk is about.
+func (r Risk) Subject() string { return r.Trouble().Subject }
+
+// Trouble returns a risk without its words and times.
+func (r Risk) Trouble() trouble.Trouble {
+	kind, subject := trouble.ParseID(r.ID)
+	return trouble.Trouble{Kind: kind, Subject: subject}
 }
 
-// Subject returns the part of an ID after the slash.
-func Subject(id string) string {
-	_, subject, _ := strings.Cut(id, "/")
-	return subject
+// finding returns a risk as a status shows it.
+func (r Risk) finding() api.Finding {
+	f := api.NewFinding(r.Kind(), r.Subject(), r.Text, r.Do)
+	f.Risk, f.Level = r.ID, r.level()
+	return f
 }
+
+func (r Risk) level() string {
+	if r.Outage {
+		return api.LevelUsers
+	}
+	return api.LevelWarning
+}
+
+// wait returns how long a risk must last before it is notified.
+func (r Risk) wait() time.Duration { return r.Kind().Row().WaitAt(r.level()) }
 
 func (r Risk) isOpen() bool { return r.End.IsZero() }
 
 // hasLasted reports whether a risk had lasted long enough to be notified at some time.
-func (r Risk) hasLasted(at time.Time) bool { return r.Outage || at.Sub(r.Since) >= Wait }
+func (r Risk) hasLasted(at time.Time) bool { return r.wait() == 0 || at.Sub(r.Since) >= r.wait() }
 
 // IsDue reports whether the owner must know of a risk.
 func (r Risk) IsDue(now time.Time) bool { return r.isOpen() && !r.Accepted && r.hasLasted(now) }
@@ -82,18 +98,26 @@ func (r Risk) IsOver(now time.Time) bool {
 // header is the first line of a note: Since and End in Unix seconds, Times and Outage. Two lines follow: Text and Do.
 const header = "%d %d %d %t"
 
+// ownWaitMark comes before the header if a kind of risk has a wait of its own. Nodes of release 0.6.0 then ignore the
+// note. They would send it at the wrong time, and some kinds in addition to their own warnings.
+const ownWaitMark = "w "
+
 func (r Risk) note(now time.Time) cluster.Note {
 	var end int64
 	if !r.isOpen() {
 		end = r.End.Unix()
 	}
 
-	value := fmt.Appendf(nil, header+"\n%s\n%s", r.Since.Unix(), end, r.Times, r.Outage, r.Text, r.Do)
+	var value []byte
+	if !r.Kind().Row().HasUsualWait() {
+		value = []byte(ownWaitMark)
+	}
+	value = fmt.Appendf(value, header+"\n%s\n%s", r.Since.Unix(), end, r.Times, r.Outage, r.Text, r.Do)
 	return cluster.Note{Topic: cluster.TopicRisk, Key: r.ID, Value: value, Until: now.Add(noteLife)}
 }
 
 func riskIn(n cluster.Note) (r Risk, ok bool) {
-	lines := strings.Split(string(n.Value), "\n")
+	lines := strings.Split(strings.TrimPrefix(string(n.Value), ownWaitMark), "\n")
 	var since, end int64
 	if _, err := fmt.Sscanf(lines[0], header, &since, &end, &r.Times, &r.Outage); err != nil || len(lines) < 3 {
 		return Risk{}, false

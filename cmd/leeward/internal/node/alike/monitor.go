@@ -16,6 +16,7 @@ import (
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -199,7 +200,7 @@ func compare(notes []shared, before []difference, now time.Time) (found []differ
 func (m *Monitor) Problems(f *api.Findings) {
 	last := m.last.Load()
 	if last == nil {
-		f.Untested("settings/")
+		f.AllUntested(trouble.Settings)
 		f.Untested(riskOf(keyZones))
 	}
 	for _, d := range *cmp.Or(last, &[]difference{}) {
@@ -207,11 +208,11 @@ func (m *Monitor) Problems(f *api.Findings) {
 	}
 }
 
-func riskOf(key string) string {
+func riskOf(key string) (kind trouble.Kind, subject string) {
 	if key == keyZones {
-		return "records/zones"
+		return trouble.Records, "zones"
 	}
-	return "settings/" + key
+	return trouble.Settings, key
 }
 
 func (d difference) report(f *api.Findings) {
@@ -223,12 +224,12 @@ func (d difference) report(f *api.Findings) {
 			count, _, _ := strings.Cut(g.value, "/")
 			return count + " on " + g.nodes
 		})
-		f.Warn("the nodes do not have the same zones: %s", strings.Join(counts, "; ")).Risk(riskOf(d.key)).
+		f.Add(trouble.Records, "zones", "the nodes do not have the same zones: %s", strings.Join(counts, "; ")).
 			Do("compare leeward status on these nodes, then copy the missing zone files, or correct zones.follow")
 	default:
 		others := util.Map(d.groups[1:], func(g group) string { return "; another on " + g.nodes })
-		f.Warn("%s differs between nodes: one value on %s%s", d.key, d.groups[0].nodes, strings.Join(others, "")).
-			Risk(riskOf(d.key)).
+		f.Add(trouble.Settings, d.key,
+			"%s differs between nodes: one value on %s%s", d.key, d.groups[0].nodes, strings.Join(others, "")).
 			Do("run leeward sync on the nodes with the old value. " +
 				"Or set the same on all nodes, also in the files that it names, " +
 				"then on each: leeward reload --config-too")

@@ -27,6 +27,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/steering/evidence"
 )
 
@@ -278,18 +279,21 @@ func (s *Server) Problems(f *api.Findings, now time.Time) {
 
 	if c := s.settings.Load().certificate; c != nil {
 		if problem := c.Problem(now); problem != "" {
-			f.Warn("%s", problem)
+			f.Add(trouble.OwnCertificate, "beacon.tls", "%s", problem)
 		}
 	}
 	if s.limits.refusedWithin(time.Minute) {
-		f.Warn("beacon: too many connections; the script's results for this colo do not count").
+		f.Add(trouble.BeaconFaulty, trouble.ThisNode,
+			"beacon: too many connections; the script's results for this colo do not count").
 			Do("lower beacon.sample, or put a proxy in front of beacon.listen")
 	}
 	if of := &s.counts[evidence.Script]; of[otherSite].Load() > of[accepted].Load() {
-		f.Note("beacon: most reports were refused, because their pages are on other sites; list yours in beacon.sites")
+		f.Add(trouble.BeaconQuiet, trouble.ThisNode,
+			"beacon: most reports were refused, because their pages are on other sites; list yours in beacon.sites")
 	}
 	if s.unknown.Load() == ^uint64(0) {
-		f.Warn("beacon: reports come through a proxy, and do not count for their clients' networks").
+		f.Add(trouble.BeaconFaulty, trouble.ThisNode,
+			"beacon: reports come through a proxy, and do not count for their clients' networks").
 			Do("list the proxy in beacon.proxies, and let it set X-Forwarded-For")
 	}
 }

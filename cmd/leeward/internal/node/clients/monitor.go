@@ -16,6 +16,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/steering/evidence"
@@ -383,19 +384,22 @@ func (m *Monitor) Problems(f *api.Findings) {
 
 	networks := outpostNetworks(in, m.cluster)
 	if len(networks) == 0 && in.config.Cluster != nil {
-		f.Warn("this outpost speaks for no client network, because its address %s is not public", m.cluster.Addr().Addr()).
+		f.Add(trouble.OutpostIdle, trouble.ThisNode,
+			"this outpost speaks for no client network, because its address %s is not public", m.cluster.Addr().Addr()).
 			Do("name the network in beacon.outpost, or set node.colo")
 	}
 	if !slices.ContainsFunc(in.network.Uplinks(), func(u steering.Uplink) bool { return len(u.Probe) > 0 }) {
-		f.Warn("this outpost gives no evidence, because no uplink has an address to probe").
+		f.Add(trouble.OutpostIdle, trouble.ThisNode,
+			"this outpost gives no evidence, because no uplink has an address to probe").
 			Do("set colos[].uplinks[].probe or, for colos[].addresses, check.port")
 	}
 	for _, network := range networks {
 		if asn := network.ASN(); asn != 0 && !in.plain.HasASN(asn) {
-			f.Warn("beacon.outpost: no client is known to be in %s", network).
+			f.Add(trouble.OutpostIdle, trouble.ThisNode, "beacon.outpost: no client is known to be in %s", network).
 				Do("set steering.geo.asn to a database that has it")
 		} else if asn == 0 && in.plain.ClientNetwork(network.Prefix().Addr()) != network {
-			f.Warn("beacon.outpost: clients in %s count as %s", network, in.plain.ClientNetwork(network.Prefix().Addr())).
+			f.Add(trouble.OutpostIdle, trouble.ThisNode,
+				"beacon.outpost: clients in %s count as %s", network, in.plain.ClientNetwork(network.Prefix().Addr())).
 				Do("name the AS instead")
 		}
 	}

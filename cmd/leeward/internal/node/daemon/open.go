@@ -380,7 +380,7 @@ func (d *Daemon) connectHealth() {
 	first, former := d.inForce.Load(), d.takeover.from
 	d.health = health.New(first, d.node, d.log, d.opts.Now)
 	d.health.JudgeBy = d.opts.Judge
-	d.loss = health.NewLossWatch(d.health, func() { d.notifications.Poke() })
+	d.loss = health.NewLossWatch(d.health, func() { d.risks.Poke() })
 	saved := state.Snapshot{Overrides: d.node.Overrides(), Notes: d.node.AllNotes()}
 
 	var err error
@@ -467,7 +467,6 @@ func (d *Daemon) connectAdmin() {
 		Effects:   func() *effect.Report { return d.control.Effects() },
 		Listed:    cfg.Cluster,
 		Setup:     &d.setup,
-		Warnings:  d.loss.Warnings,
 		Risks:     d.risks,
 		BadZones:  zoneOrders.Bad,
 		Moved:     d.server.Moved,

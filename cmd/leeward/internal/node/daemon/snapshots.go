@@ -13,6 +13,7 @@ import (
 	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/observe/metrics"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -85,15 +86,18 @@ func (d *Daemon) Problems(f *api.Findings) {
 	}
 
 	d.health.Problems(f)
+	d.loss.Problems(f)
 	d.clients.Problems(f)
 	if over := d.zones.Current().OverLimit; over > 0 {
-		f.Warn("too many addresses have a check= of their own: %d beyond the limit of %d are not checked, and count as "+
-			"up unless their uplink fails", over, steering.MaxChecked)
+		f.Add(trouble.CannotProbe, trouble.ThisNode,
+			"too many addresses have a check= of their own: %d beyond the limit of %d are not checked, and count as "+
+				"up unless their uplink fails", over, steering.MaxChecked)
 	}
 
 	d.settings.FileProblems(f)
 	for _, p := range d.opts.Poison {
-		f.Warn("a query for %s has crashed this node %d times, and is refused", p, p.Crashes).
+		f.Add(trouble.Crashes, trouble.ThisNode,
+			"a query for %s has crashed this node %d times, and is refused", p, p.Crashes).
 			Do("report the bug %s, with the query, which is in the log and in crashes.json in %s",
 				util.ReportInPrivate, d.state)
 	}
@@ -122,11 +126,10 @@ func (d *Daemon) Problems(f *api.Findings) {
 	d.listeners.Certificate.Problems(f, now())
 	d.refusals.Problems(f, time.Now())
 	d.beacon.Problems(f, now())
-	for _, problem := range d.notifications.Problems() {
-		f.Warn("%s", problem)
-	}
+	d.notifications.Problems(f)
 	if why := d.saver.Problem(); why != "" {
-		f.Warn("cannot save the state, a restart would lose verdicts, drains, challenges and incidents: %s", why).
+		f.Add(trouble.Unsaved, trouble.ThisNode,
+			"cannot save the state, a restart would lose verdicts, drains, challenges and incidents: %s", why).
 			Do("make %s writable, with free space", d.state)
 	}
 }

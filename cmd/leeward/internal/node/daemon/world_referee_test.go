@@ -79,23 +79,23 @@ type addressState struct {
 
 // serverRecord is what has happened to a server.
 type serverRecord struct {
-	felt      trouble                  // by clients
-	doubted   trouble                  // in a twin of a node that clients reach
+	felt      setbacks                 // by clients
+	doubted   setbacks                 // in a twin of a node that clients reach
 	causes    map[string]bool          // all that a probe may have met there
 	gave      map[string]time.Duration // by node: when it last gave the server
 	left      bool                     // clients were moved away
 	leftRight bool                     // they were served elsewhere while it failed
 }
 
-// trouble is the failures of a server, in the world or in twins. The zero value means none.
-type trouble struct {
+// setbacks are the failures of a server, in the world or in twins. The zero value means none.
+type setbacks struct {
 	last    time.Duration
 	quality quality // at that time
 	falls   int
 }
 
 // add takes note of the quality at a look. A partial failure counts as three, because it may look like that many.
-func (t *trouble) add(is quality, now time.Duration) {
+func (t *setbacks) add(is quality, now time.Duration) {
 	if is == works {
 		return
 	}
@@ -106,17 +106,17 @@ func (t *trouble) add(is quality, now time.Duration) {
 }
 
 // isRecent reports whether clients may be moved for a trouble now.
-func (r *referee) isRecent(t trouble) bool {
+func (r *referee) isRecent(t setbacks) bool {
 	return t.falls > 0 && r.now()-t.last <= r.promise(t.quality)
 }
 
 // lingers reports whether clients may still be away for it.
-func (t *trouble) lingers(now time.Duration) bool {
+func (t *setbacks) lingers(now time.Duration) bool {
 	return t.falls > 0 && now-t.last <= min(toReturn<<min(t.falls-1, 5), toCalm)
 }
 
 // excuse names the twin in which the trouble lingers, or returns "".
-func (t *trouble) excuse(now time.Duration) string {
+func (t *setbacks) excuse(now time.Duration) string {
 	if !t.lingers(now) {
 		return ""
 	}
@@ -136,8 +136,8 @@ type nodeState struct {
 	lookedUp    time.Duration            // for how long it has run with a resolver since it has its state
 	failedOver  bool                     // it has sent clients to the standby, and has kept its state
 	gavePrimary bool                     // at the last look
-	sealedIn    trouble                  // see maybeSealed
-	unheard     trouble                  // by another node
+	sealedIn    setbacks                 // see maybeSealed
+	unheard     setbacks                 // by another node
 }
 
 func newReferee(w *world) *referee {

@@ -267,7 +267,7 @@ type knowledge struct {
 	unseenAt   map[netip.Addr]time.Duration
 	oppositeAt map[choice]time.Duration
 	witnessAt  map[string]time.Duration // when the witness last answered
-	suspects   map[string]*trouble      // by server
+	suspects   map[string]*setbacks     // by server
 }
 
 func newKnowledge(servers string) knowledge {
@@ -276,10 +276,10 @@ func newKnowledge(servers string) knowledge {
 		unseenAt:   map[netip.Addr]time.Duration{},
 		oppositeAt: map[choice]time.Duration{},
 		witnessAt:  map[string]time.Duration{},
-		suspects:   map[string]*trouble{},
+		suspects:   map[string]*setbacks{},
 	}
 	for _, server := range letters(servers) {
-		k.suspects[server] = &trouble{}
+		k.suspects[server] = &setbacks{}
 	}
 	return k
 }

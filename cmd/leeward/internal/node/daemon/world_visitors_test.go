@@ -86,7 +86,7 @@ type front struct {
 
 // outage is the failures of a colo or a web server, as far as the check can find them.
 type outage struct {
-	trouble
+	setbacks
 	began time.Duration // the last one
 }
 

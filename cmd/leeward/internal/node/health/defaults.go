@@ -7,6 +7,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/internal/trouble"
 	"leeward/steering"
 )
 
@@ -45,7 +46,8 @@ func StrictDefaults(f *api.Findings, cfg *config.Config, v *steering.Verdicts) {
 		}
 		for _, code := range []uint16{301, 302, 303, 307, 308} {
 			if causes[cause{name, steering.CauseWrongAnswer, code}] && slices.Equal(c.Status, []int{200}) {
-				f.Note("%s.status does not have the redirect %d: set type: https, or the path that it leads to",
+				f.Add(trouble.StrictDefault, path+".status",
+					"%s.status does not have the redirect %d: set type: https, or the path that it leads to",
 					path, code)
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/cmd/leeward/internal/node/coloload"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -25,6 +26,8 @@ import (
 // Monitor has the probes and verdicts of a node. Only the node's loop may call its methods, except for Verdicts,
 // ProbeTime, Problems and WatchPorts. It is idle while there are no colos, and no zone steers by address.
 type Monitor struct {
+	certificates seenCertificates
+
 	// JudgeBy replaces steering.Judge, so that a simulation can check each judgement. It may be nil.
 	JudgeBy func(*steering.Network, steering.Facts) *steering.Verdicts
 
@@ -187,16 +190,15 @@ func (m *Monitor) ProbeTime(id steering.TargetID) time.Duration {
 // firstVote is the time that a new address may be without a vote before the status says so.
 const firstVote = 15 * time.Second
 
-// Problems reports weak points, addresses that nobody probes, certificates that expire, and a load that cannot be read.
+// Problems reports weak points, addresses that nobody probes, and a load that cannot be read.
 func (m *Monitor) Problems(f *api.Findings) {
 	weak, _ := m.WeakPoints()
 	reportWeak(f, weak)
 	m.reportUndecided(f)
 	reportStrain(f, m.Strain())
-	reportExpiring(f, m.expiring(), time.Now())
 	if v := m.Verdicts(); v != nil {
 		if count, s := v.Unprobed(m.cluster.Time().Add(-firstVote)); count > 0 {
-			f.Warn("no node has a result for %s, such as %s of %s",
+			f.Add(trouble.NoResult, s.Label(), "no node has a result for %s, such as %s of %s",
 				util.Plural(count, "check"), steering.ShortCheck(s.Check), s.Label()).
 				Do("wait for one interval after a start; if this stays, look in the log for why probes cannot be made")
 		}
@@ -205,7 +207,7 @@ func (m *Monitor) Problems(f *api.Findings) {
 	}
 	m.witnessProblems(f)
 	if why := m.meter.Load().Problem(); why != "" {
-		f.Warn("the load of colo %s cannot be read: %s", m.self.Colo, why)
+		f.Add(trouble.LoadUnknown, m.self.Colo, "the load of colo %s cannot be read: %s", m.self.Colo, why)
 	}
 }
 
@@ -222,8 +224,9 @@ func reportUnwatched(f *api.Findings, v *steering.Verdicts, since time.Time) {
 	}
 
 	slices.SortFunc(addrs, netip.Addr.Compare)
-	f.Note("served, but not watched: %s. The check of the uplinks has never passed there: "+
-		"test them yourself, and let the name servers through the firewall",
+	f.Add(trouble.Unwatched, addrs[0].String(),
+		"served, but not watched: %s. The check of the uplinks has never passed there: "+
+			"test them yourself, and let the name servers through the firewall",
 		util.FirstFew(util.Map(addrs, netip.Addr.String), 5, ", "))
 }
 
@@ -239,13 +242,15 @@ func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
 
 			switch reported = append(reported, c.Doubt); {
 			case c.Vote.Silent(), c.Vote.Cause == 0:
-				f.Warn("%s; they cannot tell whose line it is, so no client is moved", c.Doubt).
+				f.Add(trouble.LineInDoubt, c.Observer,
+					"%s; they cannot tell whose line it is, so no client is moved", c.Doubt).
 					Do("test both lines from elsewhere, and drain a server with a bad one; steering.witnesses lets nodes tell")
 			case c.Vote.Cause == steering.CauseCertificate:
-				f.Warn("%s, so that moves no client", c.Doubt).
+				f.Add(trouble.NodeRefused, c.Observer, "%s, so that moves no client", c.Doubt).
 					Do("check the clock of %s; or update its CA certificates, and restart Leeward there", c.Observer)
 			default:
-				f.Warn("%s, so that moves no client", c.Doubt).Do("exempt %s from rate limits and filters", c.Observer)
+				f.Add(trouble.NodeRefused, c.Observer, "%s, so that moves no client", c.Doubt).
+					Do("exempt %s from rate limits and filters", c.Observer)
 			}
 		}
 	}
@@ -264,14 +269,16 @@ func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
 
 	overdue := func(s steering.ServiceVerdict) bool { return s.Measured == steering.Unknown && s.Unreached() }
 	if at := slices.IndexFunc(v.Services, overdue); at >= 0 && !v.Blind {
-		f.Warn("%s has not answered this node yet", v.Services[at].Label()).Do("look again in a few seconds")
+		f.Add(trouble.NoResult, v.Services[at].Label(), "%s has not answered this node yet", v.Services[at].Label()).
+			Do("look again in a few seconds")
 	}
 
 	isLeftOut := func(c steering.Counted) bool { return c.Observer == m.self.Name && c.Blind && c.Vote.Silent() }
 	if !v.Blind && slices.ContainsFunc(v.Uplinks, func(u steering.Verdict) bool {
 		return u.State == steering.Up && slices.ContainsFunc(u.Votes, isLeftOut)
 	}) {
-		f.Warn("this node loses packets to all other colos, so its timeouts take none of them out").
+		f.Add(trouble.LineInDoubt, trouble.ThisNode,
+			"this node loses packets to all other colos, so its timeouts take none of them out").
 			Do("check the network of this node: leeward status --votes")
 	}
 }
@@ -286,7 +293,8 @@ func reportUntested(f *api.Findings, s *steering.ServiceVerdict) {
 	}
 
 	nodes := util.FirstFew(observers, 3, ", ")
-	f.Warn("no node can tell whether clients reach %s: probes from %s to other hosts are lost, too", s.Label(), nodes).
+	f.Add(trouble.NoResult, s.Label(),
+		"no node can tell whether clients reach %s: probes from %s to other hosts are lost, too", s.Label(), nodes).
 		Do("check the network of %s: leeward status --votes", nodes)
 }
 
@@ -302,7 +310,8 @@ func (m *Monitor) witnessProblems(f *api.Findings) {
 			continue
 		}
 		if vote, ok := prober.Vote(w.ID); ok && vote.State == steering.VoteDown && vote.Cause != 0 {
-			f.Warn("witness %s does not answer since %s (%s), so it cannot show whether this node is cut off",
+			f.Add(trouble.WitnessSilent, w.Addr.String(),
+				"witness %s does not answer since %s (%s), so it cannot show whether this node is cut off",
 				w.Addr, util.Clock(vote.Since, time.Now()), vote.Detail).
 				Do("replace the witness %s in steering.witnesses if it stays silent", w.Addr)
 		}

@@ -2,7 +2,6 @@ package health
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -10,6 +9,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -50,6 +50,7 @@ func (m *Monitor) witnessPoints() []api.WeakPoint {
 		Failure: "line of " + strings.Join(pair, " or "),
 		Text:    "without a working witness, two nodes cannot tell whose line is bad, so clients would stay on it",
 		Do:      witnessAdvice,
+		Kind:    trouble.NoWitness,
 	}}
 }
 
@@ -132,16 +133,13 @@ func hasUnblamedLoss(v *steering.Verdicts) bool {
 	return v != nil && (slices.ContainsFunc(v.Uplinks, has) || slices.ContainsFunc(v.Services, inService))
 }
 
-// Warnings adds lasting loss to the warnings of the monitor. Any goroutine may call it.
-func (w *LossWatch) Warnings(omit func(steering.TargetID) bool, warn func(key, text, do string)) {
-	w.monitor.Warnings(omit, warn)
-
+// Problems reports lasting losses. Any goroutine may call it.
+func (w *LossWatch) Problems(f *api.Findings) {
 	// A blind node opens no incident. But if it can deliver a message, its own line is not the cause.
 	if w.lostAll.Load() && w.monitor.hasLostAll() {
 		node := w.monitor.self.Name
-		text := "node " + node + " reaches no other node, server or witness; they may all be down"
-		do := "check the other servers now, and the firewall of " + node + ". See there: leeward status"
-		warn("loss-of-all-"+node, text, do)
+		f.Add(trouble.LostAll, node, "node %s reaches no other node, server or witness; they may all be down", node).
+			Do("check the other servers now, and the firewall of %s. See there: leeward status", node)
 	}
 
 	pair := w.monitor.pair()
@@ -149,8 +147,7 @@ func (w *LossWatch) Warnings(omit func(steering.TargetID) bool, warn func(key, t
 		return
 	}
 
-	text := fmt.Sprintf("packets are lost between nodes %s and %s; they cannot tell whose line it is, "+
-		"so no client is moved", pair[0], pair[1])
-	do := "test both lines from elsewhere, and drain a server with a bad one. Then, " + witnessAdvice
-	warn("loss-"+strings.Join(pair, "-"), text, do)
+	const text = "packets are lost between nodes %s and %s; they cannot tell whose line it is, so no client is moved"
+	f.Add(trouble.Loss, strings.Join(pair, "/"), text, pair[0], pair[1]).
+		Do("test both lines from elsewhere, and drain a server with a bad one. Then, %s", witnessAdvice)
 }

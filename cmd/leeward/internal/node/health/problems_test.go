@@ -9,6 +9,7 @@ import (
 
 	"leeward/cluster/probe"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/util"
 	"leeward/steering"
 )
 
@@ -48,12 +49,15 @@ func TestWarnOnceOfCopies(t *testing.T) {
 		return probe.Expiring{Target: target, Host: "a", Until: time.Unix(until, 0)}
 	}
 	list := []probe.Expiring{at("::1", 0), at("::2", 60), at("::2", 60), at("::3", 60), at("::4", 120)}
+	list[4].Target.ID = 4
 
-	var got []string
-	warnExpiring(list, time.Unix(1, 0), func(key, text, _ string) { got = append(got, key+": "+text) })
+	var f api.Findings
+	reportExpiring(&f, list, func(id steering.TargetID) bool { return id == 4 }, time.Unix(1, 0))
+	got := util.Map(f.ByLevel(), func(f api.Finding) string { return f.Risk + ": " + f.Text })
 	want := []string{
-		"certificate-60: the certificate for a on ::2 expires at 1970-01-01 00:01 UTC, like 1 more",
-		"certificate-120: the certificate for a on ::4 expires at 1970-01-01 00:02 UTC",
+		": the certificate for a on ::1 expired at 1970-01-01 00:00 UTC",
+		"certificate/1970-01-01T00:01:00Z: the certificate for a on ::2 expires at 1970-01-01 00:01 UTC, like 1 more",
+		"customer-certificate/1970-01-01T00:02:00Z: the certificate for a on ::4 expires at 1970-01-01 00:02 UTC",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -19,6 +19,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
 	"leeward/steering"
@@ -251,7 +252,7 @@ func (m *Monitor) WeakPoints() (list []api.WeakPoint, mute []netip.Addr) {
 func portPoint(node, sender, text string) api.WeakPoint {
 	do := fmt.Sprintf("open port 53 of %s for UDP and TCP, also at its hoster, and check its dns.listen; "+
 		"let %s send to that port. If it is hidden on purpose, open it only for the nodes", node, sender)
-	return api.WeakPoint{Failure: "name server " + node, Text: text, Do: do, Risk: "port/" + node}
+	return api.WeakPoint{Failure: "name server " + node, Text: text, Do: do, Kind: trouble.Port, Subject: node}
 }
 
 // redirectPoints returns one weak point for all checks that see only a redirect.
@@ -267,7 +268,8 @@ func redirectPoints(targets []steering.Target) []api.WeakPoint {
 	few := func(set map[string]bool) string { return util.FirstFew(slices.Sorted(maps.Keys(set)), 3, ", ") }
 	return []api.WeakPoint{{
 		Failure: "check " + few(checks),
-		Risk:    "check/redirect",
+		Kind:    trouble.Redirect,
+		Subject: "redirect",
 		Text:    "probes get only a redirect from " + few(addrs) + ", so no client moves if the site behind it fails",
 		Do: "add redirects=follow to a policy with a URL as its check, or check the page that the redirect leads to. " +
 			"If it leads to an error page on another host, add expect=. " +
@@ -278,16 +280,16 @@ func redirectPoints(targets []steering.Target) []api.WeakPoint {
 // reportUndecided says for which nodes the test of the ports has no result.
 func (m *Monitor) reportUndecided(f *api.Findings) {
 	for _, node := range *cmp.Or(m.undecided.Load(), new([]string)) {
-		f.Untested("port/" + node)
+		f.Untested(trouble.Port, node)
 	}
 }
 
 func reportWeak(f *api.Findings, list []api.WeakPoint) {
 	for _, p := range list {
-		if p.Do == witnessAdvice { // nothing has failed, so status --exit-code stays 0
-			f.Note("weak point: %s. To do: %s", p.Text, p.Do)
+		if p.Kind == trouble.NoWitness { // nothing has failed, so status --exit-code stays 0
+			f.Add(trouble.NoWitness, trouble.ThisNode, "weak point: %s. To do: %s", p.Text, p.Do)
 			continue
 		}
-		f.Warn("%s: %s", p.Failure, p.Text).Risk(p.Risk).Do("%s", p.Do)
+		f.Add(p.Kind, p.Subject, "%s: %s", p.Failure, p.Text).Do("%s", p.Do)
 	}
 }

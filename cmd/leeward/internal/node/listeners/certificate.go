@@ -19,6 +19,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
@@ -116,11 +117,11 @@ func (c *Certificate) Problems(f *api.Findings, now time.Time) {
 	}
 
 	if c.fault != nil {
-		f.Warn("dns.tls: %v", c.fault).Do("correct it, then run leeward upgrade")
+		f.Add(trouble.ListenerClosed, "dns.tls", "dns.tls: %v", c.fault).Do("correct it, then run leeward upgrade")
 	}
 	if c.files == nil {
-		f.Note("dns.tls: the node's own key has the pin %s", config.Pin(c.own.Leaf))
+		f.Add(trouble.Pin, trouble.ThisNode, "dns.tls: the node's own key has the pin %s", config.Pin(c.own.Leaf))
 	} else if problem := c.files.Problem(now); problem != "" {
-		f.Warn("%s", problem)
+		f.Add(trouble.OwnCertificate, "dns.tls", "%s", problem)
 	}
 }

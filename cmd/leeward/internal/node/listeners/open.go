@@ -15,6 +15,7 @@ import (
 	"leeward/cmd/leeward/internal/node/sockets"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
@@ -149,10 +150,12 @@ func gossipName(c *config.Cluster) string {
 // Problems reports the sockets that are not open, and the peers that gossip cannot use.
 func (l *Set) Problems(f *api.Findings, gossip *cluster.Node) {
 	if l.AdminFault != nil {
-		f.Warn("admin.listen is closed: %v", l.AdminFault).Do("correct it, then restart the server")
+		f.Add(trouble.ListenerClosed, "admin.listen", "admin.listen is closed: %v", l.AdminFault).
+			Do("correct it, then restart the server")
 	}
 	if l.BeaconFault != nil {
-		f.Warn("beacon.listen is closed: %v", l.BeaconFault).Do("correct it, then restart the server")
+		f.Add(trouble.ListenerClosed, "beacon.listen", "beacon.listen is closed: %v", l.BeaconFault).
+			Do("correct it, then restart the server")
 	}
 
 	cfg := l.options.Config
@@ -163,8 +166,8 @@ func (l *Set) Problems(f *api.Findings, gossip *cluster.Node) {
 	}
 	if len(otherKey) > 0 {
 		peers := util.FirstFew(util.Map(otherKey, netip.AddrPort.String), 4, ", ")
-		f.Warn("the gossip keys differ: node %s shares neither zones nor votes with %s", node, peers).
-			Risk("gossip-key/" + node).
+		f.Add(trouble.GossipKey, node,
+			"the gossip keys differ: node %s shares neither zones nor votes with %s", node, peers).
 			Do("copy cluster.key_file from the node with the right zones to the other, and restart that one")
 	}
 
@@ -177,7 +180,7 @@ func (l *Set) Problems(f *api.Findings, gossip *cluster.Node) {
 
 // reportMissing reports that a node cannot listen at an address or path.
 func reportMissing(f *api.Findings, node, at string, why error) {
-	f.Warn("node %s runs without a socket: %v", node, why).Risk("socket/"+node+"/"+at).
+	f.Add(trouble.Socket, node+"/"+at, "node %s runs without a socket: %v", node, why).
 		Do("repair that on %s, which then opens the socket by itself; or change its configuration, and restart it",
 			node)
 }

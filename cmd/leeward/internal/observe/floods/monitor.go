@@ -15,6 +15,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
@@ -121,7 +122,9 @@ func (m *Monitor) sample(ctx context.Context, k kind) string {
 // Problems reports a flood, and what is done about it.
 func (m *Monitor) Problems(to *api.Findings) {
 	if network, conns := m.Crowd(); conns > 0 {
-		to.Warn("%s has %d TCP connections, more than half of dns.tcp.connections. At the limit, it loses its own first", network, conns)
+		to.Add(trouble.Flood, trouble.ThisNode,
+			"%s has %d TCP connections, more than half of dns.tcp.connections. At the limit, it loses its own first",
+			network, conns)
 	}
 	f := m.flood.Load()
 	if f == nil {
@@ -136,11 +139,11 @@ func (m *Monitor) Problems(to *api.Findings) {
 		text += "; of all queries, " + f.content
 	}
 	done, advice := f.measures(m.Enforced())
-	report := to.Warn
+	kind := trouble.Flood
 	if f.kind == lost {
-		report = to.Users
+		kind = trouble.QueriesLost
 	}
-	report("%s. %s", text, done).Do("%s", advice)
+	to.Add(kind, trouble.ThisNode, "%s. %s", text, done).Do("%s", advice)
 }
 
 // Rates returns the queries per second of the present flood by kind. Without a flood, all are 0.

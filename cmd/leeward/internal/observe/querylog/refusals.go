@@ -8,6 +8,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
@@ -73,7 +74,8 @@ func (l *Refusals) Problems(f *api.Findings, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if ago := now.Sub(l.plainAt); ago < time.Hour {
-		f.Warn("%s did not get zone %s, %s ago: %s", l.plain.From, l.plain.Zone.Bare(), ago.Round(time.Second), l.plain.Why).
+		f.Add(trouble.TransferNeedsTLS, l.plain.Zone.Bare(), "%s did not get zone %s, %s ago: %s", l.plain.From,
+			l.plain.Zone.Bare(), ago.Round(time.Second), l.plain.Why).
 			Do("let that server use TLS 1.3, at an address of dns.tls.listen")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/serving/hosts"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -272,16 +273,18 @@ func Unsteered(set *zones.Set, n zones.Name) string {
 // Problems reports limits that were reached, a file that cannot be written, and names that the status page cannot show.
 func (r *Recorder) Problems(f *api.Findings) {
 	if err := r.file.fault.Load(); err != nil {
-		f.Warn("cannot save the history of names: %v", *err).Do("make %s writable, with free space", r.Directory)
+		f.Add(trouble.Unsaved, trouble.ThisNode, "cannot save the history of names: %v", *err).
+			Do("make %s writable, with free space", r.Directory)
 	}
 	if view := r.View(); view != nil {
 		for _, n := range r.Public() {
 			if text := Unsteered(view.Zones, n); text != "" {
-				f.Warn("%s", text).Do("choose one of the names that leeward status --all lists")
+				f.Add(trouble.NoSuchZone, n.Bare(), "%s", text).
+					Do("choose one of the names that leeward status --all lists")
 			}
 		}
 	}
 	for _, text := range *cmp.Or(r.notes.Load(), &[]string{}) {
-		f.Note("%s", text)
+		f.Add(trouble.HistoryLimited, trouble.ThisNode, "%s", text)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 	"leeward/zones"
 	"leeward/zones/signing"
 )
@@ -348,11 +349,11 @@ func (m *Monitor) flaws() ([]Flaw, map[zones.Name][]Flaw) {
 func findingsOf(flaws []Flaw) []api.Finding {
 	list := []api.Finding{}
 	for _, f := range flaws {
-		level := api.LevelWarning
+		kind := trouble.SigningFlaw
 		if f.BarsDS {
-			level = api.LevelUsers
+			kind = trouble.Bogus
 		}
-		list = append(list, api.Finding{Level: level, Text: f.text(), Do: f.Do})
+		list = append(list, api.NewFinding(kind, f.Zone.Bare(), f.text(), f.Do))
 	}
 	return list
 }
@@ -367,12 +368,13 @@ func (m *Monitor) reportFlaws(to *api.Findings) {
 	for i, f := range list {
 		if !f.reported {
 			if count++; count <= maxFlaws {
-				to.Warn("%s", f.text()).Do("%s", f.Do)
+				to.Add(trouble.SigningFlaw, f.Zone.Bare(), "%s", f.text()).Do("%s", f.Do)
 			}
 		}
 		if i+1 == len(list) || list[i+1].Kind != f.Kind {
 			if count > maxFlaws {
-				to.Warn("%d more problems of this kind (%s)", count-maxFlaws, f.Kind).Do("list them: leeward check")
+				to.Add(trouble.SigningFlaw, f.Zone.Bare(),
+					"%d more problems of this kind (%s)", count-maxFlaws, f.Kind).Do("list them: leeward check")
 			}
 			count = 0
 		}

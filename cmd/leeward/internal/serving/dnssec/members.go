@@ -16,6 +16,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -205,10 +206,12 @@ func (m *Monitor) Compare(ctx context.Context) {
 // comparison.
 func (m *Monitor) Problems(to *api.Findings) {
 	for _, name := range m.Signer.abandoned(m.Zones()) {
-		to.Warn("%s %s", name.Bare(), notSigned).Do("add it to zones.signing again, and reload; to stop signing: leeward dnssec unsign %s", name.Bare())
+		to.Add(trouble.SigningStopped, name.Bare(), "%s %s", name.Bare(), notSigned).
+			Do("add it to zones.signing again, and reload; to stop signing: leeward dnssec unsign %s", name.Bare())
 	}
 	for _, name := range m.Signer.missingZones(m.Zones()) {
-		to.Warn("zones.signing names %s, but this node has no such zone", name.Bare()).Do("correct the name in zones.signing, or add the zone")
+		to.Add(trouble.NoSuchZone, name.Bare(), "zones.signing names %s, but this node has no such zone", name.Bare()).
+			Do("correct the name in zones.signing, or add the zone")
 	}
 	m.stateProblems(to)
 	signed := m.Signer.signedZones()
@@ -221,12 +224,11 @@ func (m *Monitor) Problems(to *api.Findings) {
 	m.reportFlaws(to)
 	for _, d := range *m.mismatches.Load() {
 		named := strings.NewReplacer("this node", m.Node) // other nodes show the text, too
-		to.Warn("%s: node %s %s: if the parent zone has a DS, resolvers reject answers",
-			d.zone.Bare(), d.member.Name, named.Replace(d.member.Problem)).
-			Risk("keys/dnssec").Do("%s", named.Replace(d.member.Do))
+		to.Add(trouble.Keys, "dnssec", "%s: node %s %s: if the parent zone has a DS, resolvers reject answers",
+			d.zone.Bare(), d.member.Name, named.Replace(d.member.Problem)).Do("%s", named.Replace(d.member.Do))
 	}
 	if !m.allCompared.Load() {
-		to.Untested("keys/dnssec")
+		to.AllUntested(trouble.Keys)
 	}
 }
 
@@ -235,9 +237,13 @@ func expiry(to *api.Findings, zone zones.Name, until, now time.Time) {
 	const do = "sign its DNSKEY, CDS and CDNSKEY records again, and put them into the zone file"
 	switch {
 	case until.Before(now):
-		to.Users("%s: a signature in the zone file expired on %s: resolvers reject all answers", zone.Bare(), until.Format(time.DateOnly)).Do(do)
+		to.Add(trouble.Bogus, zone.Bare(),
+			"%s: a signature in the zone file expired on %s: resolvers reject all answers", zone.Bare(),
+			until.Format(time.DateOnly)).Do(do)
 	case until.Before(now.Add(7 * 24 * time.Hour)):
-		to.Warn("%s: a signature in the zone file expires on %s: resolvers then reject all answers", zone.Bare(), until.Format(time.DateOnly)).Do(do)
+		to.Add(trouble.SigningFlaw, zone.Bare(),
+			"%s: a signature in the zone file expires on %s: resolvers then reject all answers", zone.Bare(),
+			until.Format(time.DateOnly)).Do(do)
 	}
 }
 

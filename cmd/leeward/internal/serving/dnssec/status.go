@@ -15,6 +15,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 	"leeward/zones"
 	"leeward/zones/transfer"
 )
@@ -179,7 +180,8 @@ func (m *Monitor) keyProblems(to *api.Findings, signed map[zones.Name]*zones.Zon
 	for _, name := range slices.Sorted(maps.Keys(signed)) {
 		if why := signed[name].Unready(); why != "" {
 			if failing++; failing <= maxFlaws {
-				to.Users("queries for %s get SERVFAIL, because it cannot be signed: %s", name.Bare(), why).Do(do)
+				to.Add(trouble.CannotSign, name.Bare(),
+					"queries for %s get SERVFAIL, because it cannot be signed: %s", name.Bare(), why).Do(do)
 			}
 		} else if doubt.What != "" && !doubtful {
 			r, _, derived := m.Signer.stage(name)
@@ -188,10 +190,11 @@ func (m *Monitor) keyProblems(to *api.Findings, signed map[zones.Name]*zones.Zon
 	}
 
 	if failing > maxFlaws {
-		to.Users("%d more zones cannot be signed", failing-maxFlaws).Do("list them: leeward dnssec status")
+		to.Add(trouble.CannotSign, trouble.ThisNode, "%d more zones cannot be signed", failing-maxFlaws).
+			Do("list them: leeward dnssec status")
 	}
 	if doubtful {
-		to.Warn("%s: %s", doubt.What, doubt.Why).Do("%s", doubt.Do)
+		to.Add(trouble.KeysInDoubt, trouble.ThisNode, "%s: %s", doubt.What, doubt.Why).Do("%s", doubt.Do)
 	}
 }
 

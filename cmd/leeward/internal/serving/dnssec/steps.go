@@ -12,6 +12,7 @@ import (
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/release"
+	"leeward/internal/trouble"
 	"leeward/zones"
 )
 
@@ -193,7 +194,8 @@ func (s *Signer) hasOldSecret(name zones.Name) bool {
 func (m *Monitor) stateProblems(to *api.Findings) {
 	states := m.Signer.States
 	if err := states.disk.fault.Load(); err != nil {
-		to.Warn("cannot save the states of keys, so a restart could make resolvers reject answers: %v", *err).
+		to.Add(trouble.Unsaved, trouble.ThisNode,
+			"cannot save the states of keys, so a restart could make resolvers reject answers: %v", *err).
 			Do("make state.directory writable")
 	}
 
@@ -209,10 +211,11 @@ func (m *Monitor) stateProblems(to *api.Findings) {
 	for _, o := range old {
 		switch {
 		case changed >= 0:
-			to.Users("%s runs release 0.2.0, which cannot track so many keys: "+
+			to.Add(trouble.Bogus, all[changed].name(), "%s runs release 0.2.0, which cannot track so many keys: "+
 				"it may sign %s and other zones with a former key", o.Name, all[changed].name()).Do("upgrade %s, or stop it", o.Name)
 		case len(all) > 0:
-			to.Warn("%s runs release 0.2.0, which cannot track so many keys: %d are not pinned there", o.Name, len(all)).
+			to.Add(trouble.OlderRelease, trouble.ThisNode,
+				"%s runs release 0.2.0, which cannot track so many keys: %d are not pinned there", o.Name, len(all)).
 				Do("upgrade %s", o.Name)
 		}
 	}

@@ -26,6 +26,7 @@ import (
 	"leeward/cluster/consensus"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -461,7 +462,8 @@ func (r *Records) Problems(f *api.Findings, gossipPort uint16) {
 	}
 	r.reconciler.problems(f)
 	if names, _ := r.awaited.Load().(string); names != "" && r.served.Load().missing {
-		f.Warn("names and types that are not in the zone files get SERVFAIL until this node hears from %s", names).
+		f.Add(trouble.LacksRecords, trouble.ThisNode,
+			"names and types that are not in the zone files get SERVFAIL until this node hears from %s", names).
 			Do("start %s, and open port %d (UDP and TCP) between the nodes. Only in a new cluster: leeward recover --new",
 				names, gossipPort)
 	}
@@ -471,7 +473,8 @@ func (r *Records) Problems(f *api.Findings, gossipPort uint16) {
 	}
 	faults := maps.Collect(r.faults.Load().(iter.Seq2[zones.Name, string]))
 	if list := slices.Sorted(maps.Values(faults)); len(list) > 0 {
-		f.Warn("%s", util.FirstFew(list, 3, "; ")).Do("correct the policy, in the console or with the program that wrote it")
+		f.Add(trouble.PolicyInvalid, trouble.ThisNode, "%s", util.FirstFew(list, 3, "; ")).
+			Do("correct the policy, in the console or with the program that wrote it")
 	}
 }
 

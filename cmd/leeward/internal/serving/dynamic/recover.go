@@ -17,6 +17,7 @@ import (
 
 	"leeward/cluster/consensus"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -245,20 +246,20 @@ func (c *reconciler) settle(ctx context.Context) error {
 // problems reports changes that were lost, and two logs.
 func (c *reconciler) problems(f *api.Findings) {
 	for _, path := range c.lostFiles() {
-		f.Warn("changes that %s had taken were lost in a recovery: they are in %s", c.Node, path).
-			Risk("lost-changes/"+c.Node+"/"+filepath.Base(path)).
+		f.Add(trouble.LostChanges, c.Node+"/"+filepath.Base(path),
+			"changes that %s had taken were lost in a recovery: they are in %s", c.Node, path).
 			Do("repeat those that you still need, then remove the file on %s", c.Node)
 	}
 	if c.holds() {
-		f.Warn("%s still serves the dynamic records of a log that has been replaced", c.Node).
-			Risk("replaced-log/"+c.Node).
+		f.Add(trouble.ReplacedLog, c.Node,
+			"%s still serves the dynamic records of a log that has been replaced", c.Node).
 			Do("if this lasts for a minute, see the log of %s", c.Node)
 	}
 
 	for _, name := range c.log.Status().Rivals {
 		first, second := min(c.Node, name), max(c.Node, name)
-		f.Warn("node %s has another log of dynamic records than %s, and may serve other records", second, first).
-			Risk("other-log/" + first + "/" + second).
+		f.Add(trouble.OtherLog, first+"/"+second,
+			"node %s has another log of dynamic records than %s, and may serve other records", second, first).
 			Do("if this lasts for two minutes, choose one log: see docs/running/backup.md")
 	}
 }

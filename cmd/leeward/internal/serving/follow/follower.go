@@ -14,6 +14,7 @@ import (
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/release"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/transfer"
@@ -263,37 +264,38 @@ func (f *Follower) Problems(to *api.Findings) {
 				f.reportAbsent(to, node)
 			}
 			if err := lists[ListName(node)]; err != "" {
-				to.Warn("the list of zones of node %s is out of date: %s", node, err)
+				to.Add(trouble.ZoneOutdated, node, "the list of zones of node %s is out of date: %s", node, err)
 			}
 		}
 	}
 	f.reportRevived(to)
 	for _, conflict := range *f.conflicts.Load() {
-		to.Warn("%s", conflict).Risk(riskFiles).
+		to.Add(trouble.Records, otherFiles, "%s", conflict).
 			Do("merge the edits into one file, and move the other file out of the zones' directory")
 	}
 	for _, difference := range *f.differences.Load() {
-		to.Warn("%s", difference).Risk(riskFiles).
+		to.Add(trouble.Records, otherFiles, "%s", difference).
 			Do("put the same zone files on all nodes, or have them follow one (zones.follow)")
 	}
 	if !f.filesCompared.Load() {
-		to.Untested(riskFiles)
+		to.Untested(trouble.Records, otherFiles)
 	}
 }
 
 // Two nodes may see the same fault in different ways, so these risks name neither a node nor a zone.
 const (
-	riskFiles = "records/files" // nodes have different files for a zone
-	riskZones = "records/zones" // a node lacks zones
+	otherFiles   = "files" // nodes have different files for a zone
+	missingZones = "zones" // a node lacks zones
 )
 
 // reportAbsent reports a followed node that is no member. If its zones have arrived before, none are missing.
 func (f *Follower) reportAbsent(to *api.Findings, node string) {
-	found := to.Warn("zones.follow names node %s, which has not joined", node)
-	found.Do("start %s, or correct zones.follow on %s", node, f.opts.Node)
+	kind, subject := trouble.FollowedAbsent, node
 	if now, _ := f.opts.Current(); versionOf(now.Set.Zone(ListName(node))) == (version{}) {
-		found.Risk(riskZones)
+		kind, subject = trouble.Records, missingZones
 	}
+	to.Add(kind, subject, "zones.follow names node %s, which has not joined", node).
+		Do("start %s, or correct zones.follow on %s", node, f.opts.Node)
 }
 
 // reportLost reports a zone whose file is gone with the disk of a followed node, or with a restored snapshot.
@@ -301,7 +303,7 @@ func (f *Follower) reportLost(to *api.Findings, z transfer.Status, nodes []strin
 	if at := slices.Index(ListNames(nodes...), z.Catalog); at >= 0 {
 		node, name := nodes[at], z.Origin.Bare()
 		const text = "%s has lost its disk or gone back in time, and has no file for zone %s: the copy on %s is served"
-		to.Warn(text, node, name, f.opts.Node).Risk(riskZones).
+		to.Add(trouble.Records, missingZones, text, node, name, f.opts.Node).
 			Do("put the file back on %s, or run on %s: leeward zone convert %s --to api", node, f.opts.Node, name)
 	}
 }

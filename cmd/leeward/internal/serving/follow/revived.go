@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 	"leeward/zones"
 )
 
@@ -92,8 +93,7 @@ func (f *Follower) findRevived(nodes []string) {
 func (f *Follower) reportRevived(to *api.Findings) {
 	for _, r := range *f.revived.Load() {
 		const text = "%s has gone back in time, and serves zone %s, which it did not have before the restore"
-		to.Warn(text, r.Node, r.Zone).
-			Risk("revived-zone/"+r.Zone).
+		to.Add(trouble.RevivedZone, r.Zone, text, r.Node, r.Zone).
 			Do("if you had removed it, do so again on %s; to keep the zone, raise its serial", r.Node)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -110,10 +111,11 @@ func (t *Table) NoteValidation(f *api.Findings, signed []zones.Name) {
 
 	start := "signed zones have the addresses of " + util.Plural(len(resolved), "outside name")
 	if len(without) > 0 {
-		f.Note("%s; the resolver did not set AD for %s: it does not validate, or the provider does not sign",
+		f.Add(trouble.Validation, trouble.ThisNode,
+			"%s; the resolver did not set AD for %s: it does not validate, or the provider does not sign",
 			start, util.FirstFew(without, 3, ", "))
 	} else if len(resolved) > 0 {
-		f.Note("%s; the resolver set AD for each", start)
+		f.Add(trouble.Validation, trouble.ThisNode, "%s; the resolver set AD for each", start)
 	}
 }
 
@@ -192,17 +194,21 @@ func (t *Table) Problems(f *api.Findings) {
 		advice = "start the resolver, or list others in steering.resolvers"
 	}
 	if lost != nil {
-		f.Warn("cannot be resolved, and no addresses are known: %s", some(lost)).Do("%s", advice)
+		f.Add(trouble.Unresolved, trouble.ThisNode, "cannot be resolved, and no addresses are known: %s", some(lost)).
+			Do("%s", advice)
 	}
 	if kept != nil {
-		f.Warn("cannot be resolved, so the last good addresses stay: %s", some(kept)).Do("%s", advice)
+		f.Add(trouble.Unresolved, trouble.ThisNode,
+			"cannot be resolved, so the last good addresses stay: %s", some(kept)).Do("%s", advice)
 	}
 	if refused != nil {
-		f.Warn("addresses that are not public are neither probed nor served: %s", some(refused)).
+		f.Add(trouble.AddressRefused, trouble.ThisNode,
+			"addresses that are not public are neither probed nor served: %s", some(refused)).
 			Do("if they are intended, add them to steering.allow_targets on all nodes")
 	}
 	if cut != nil {
-		f.Note("only %d addresses of a family are used of: %s", MaxAddresses, some(cut))
+		f.Add(trouble.AddressesOmitted, trouble.ThisNode,
+			"only %d addresses of a family are used of: %s", MaxAddresses, some(cut))
 	}
 	t.tableProblems(f, p)
 }
@@ -224,17 +230,20 @@ func (t *Table) tableProblems(f *api.Findings, p *plan) {
 		inZones = append(inZones, name.Bare()+" "+faults[name])
 	}
 	if inZones != nil {
-		f.Warn("host %s", some(inZones)).Do("correct the records, or the policy that names the host")
+		f.Add(trouble.Unresolved, trouble.ThisNode, "host %s", some(inZones)).
+			Do("correct the records, or the policy that names the host")
 	}
 
 	if p.over > 0 {
-		f.Warn("%s not resolved, because the limit is %d", util.Plural(p.over, "outside name"), MaxNames).
+		f.Add(trouble.Unresolved, trouble.ThisNode,
+			"%s not resolved, because the limit is %d", util.Plural(p.over, "outside name"), MaxNames).
 			Do("spread the zones over several clusters")
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.saveFault != nil {
-		f.Warn("the addresses of outside names cannot be saved, so a restart would lose them: %v", t.saveFault)
+		f.Add(trouble.Unsaved, trouble.ThisNode,
+			"cannot save the addresses of outside names, so a restart would lose them: %v", t.saveFault)
 	}
 }

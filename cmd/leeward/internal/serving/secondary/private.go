@@ -8,6 +8,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
@@ -96,7 +97,7 @@ func (l leak) report(f *api.Findings) {
 	if l.byKey {
 		server = "a secondary with the key " + l.to
 	}
-	f.Warn("%s may transfer private zones, and answers everyone unless it hides them too: %s",
-		server, util.FirstFew(l.zones, mostNamed, " and ")).Risk("private/" + l.to).
+	f.Add(trouble.Private, l.to, "%s may transfer private zones, and answers everyone unless it hides them too: %s",
+		server, util.FirstFew(l.zones, mostNamed, " and ")).
 		Do("limit who may query these zones there, and accept this risk; or list only public zones in zones.transfer")
 }

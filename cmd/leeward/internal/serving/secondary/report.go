@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -29,7 +30,6 @@ func (s *server) report(f *api.Findings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name, node := nameOf(s.addr), s.watch.opts.Node
-	risk := "secondary/" + name
 
 	var wrong []zones.Name
 	var private []string
@@ -45,8 +45,8 @@ func (s *server) report(f *api.Findings) {
 	unsure := s.silence != nil || mayBeFetching
 	switch {
 	case s.silence != nil && s.silence.lasts:
-		f.Warn("secondary %s does not answer the queries of %s%s%s", name, node, s.sentFrom(), reason(s.silence.err)).
-			Risk(risk).
+		f.Add(trouble.Secondary, name,
+			"secondary %s does not answer the queries of %s%s%s", name, node, s.sentFrom(), reason(s.silence.err)).
 			Do("start it, and open its port %d (UDP) for %s. "+
 				"If it is gone, remove it from zones.notify and the NS records", s.addr.Port(), node)
 	case len(wrong) > 0:
@@ -57,16 +57,17 @@ func (s *server) report(f *api.Findings) {
 		if len(wrong) > 1 {
 			text += fmt.Sprintf(" (and %s)", util.Plural(len(wrong)-1, "more zone"))
 		}
-		f.Warn("secondary %s %s", name, text).Risk(risk).Do("%s", do)
+		f.Add(trouble.Secondary, name, "secondary %s %s", name, text).Do("%s", do)
 	case s.tested.IsZero() || unsure:
-		f.Untested(risk)
+		f.Untested(trouble.Secondary, name)
 	}
 
 	slices.Sort(private)
 	if len(private) > 0 {
-		f.Warn("secondary %s gets no more transfers of private zones, but still answers from its copy: %s",
+		f.Add(trouble.Private, name,
+			"secondary %s gets no more transfers of private zones, but still answers from its copy: %s",
 			name, util.FirstFew(private, mostNamed, " and ")).
-			Risk("private/" + name).Do("remove these zones from the configuration of that server")
+			Do("remove these zones from the configuration of that server")
 	}
 }
 

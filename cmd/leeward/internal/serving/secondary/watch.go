@@ -21,6 +21,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -142,8 +143,8 @@ func (w *Watch) Refused(r dnsserver.Refusal) {
 func (w *Watch) Problems(f *api.Findings) {
 	now := w.current.Load()
 	if now == nil {
-		f.Untested("secondary/")
-		f.Untested("private/")
+		f.AllUntested(trouble.Secondary)
+		f.AllUntested(trouble.Private)
 		return
 	}
 

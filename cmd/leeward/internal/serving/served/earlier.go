@@ -13,6 +13,7 @@ import (
 	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/dnsserver"
 	"leeward/internal/release"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -116,19 +117,21 @@ func (c *Chain) EarlierProblems(f *api.Findings) {
 		}
 	}
 	if slices.Sort(created); len(created) > 0 {
-		f.Warn("an earlier release runs on %s: it cannot serve %s, which the API has created, "+
-			"and gets no dynamic updates", util.FirstFew(nodes, 5, ", "), util.FirstFew(created, 5, ", ")).
+		f.Add(trouble.OlderRelease, trouble.ThisNode,
+			"an earlier release runs on %s: it cannot serve %s, which the API has created, "+
+				"and gets no dynamic updates", util.FirstFew(nodes, 5, ", "), util.FirstFew(created, 5, ", ")).
 			Do("upgrade these nodes")
 	}
 	for _, first := range slices.Sorted(maps.Keys(names)) {
 		if nodes := c.nodesWithout(first); nodes != nil {
 			slices.Sort(names[first])
-			f.Warn("%s", TooNew(first, names[first], nodes)).
+			f.Add(trouble.OlderRelease, trouble.ThisNode, "%s", TooNew(first, names[first], nodes)).
 				Do("upgrade these nodes, or remove the new settings from the policies")
 		}
 	}
 	if slices.Sort(flattened); len(flattened) > 0 {
-		f.Warn("%s", CannotFlatten(flattened, nodes)).Do("upgrade these nodes, or replace the ALIAS by addresses")
+		f.Add(trouble.OlderRelease, trouble.ThisNode, "%s", CannotFlatten(flattened, nodes)).
+			Do("upgrade these nodes, or replace the ALIAS by addresses")
 	}
 }
 

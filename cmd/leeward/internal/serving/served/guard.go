@@ -8,6 +8,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -197,18 +198,20 @@ func (c *Chain) GuardProblems(f *api.Findings) {
 
 	u := c.Current().unchecked
 	for _, why := range slices.Sorted(maps.Keys(u.refused)) {
-		f.Warn("not checked, and counted as up: %s: %s", some(u.refused[why]), why).
+		f.Add(trouble.AddressRefused, trouble.ThisNode,
+			"not checked, and counted as up: %s: %s", some(u.refused[why]), why).
 			Do("if the probes are intended, add the addresses to steering.allow_targets on all nodes")
 	}
 	if len(u.former) > 0 {
-		f.Note("a former customer's policies are in %s: to take them over, remove them and add them again",
+		f.Add(trouble.FormerCustomer, trouble.ThisNode,
+			"a former customer's policies are in %s: to take them over, remove them and add them again",
 			some(u.former))
 	}
 	if len(u.pinged) == 0 {
 		return
 	}
 	if err := c.Settings().Network.MayPing(); err != nil {
-		f.Warn("not checked by this node: %s: %v", some(u.pinged), err)
+		f.Add(trouble.CannotProbe, trouble.ThisNode, "not checked by this node: %s: %v", some(u.pinged), err)
 	}
 }
 

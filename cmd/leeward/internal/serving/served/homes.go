@@ -18,6 +18,7 @@ import (
 	"leeward/cmd/leeward/internal/edits/rollout"
 	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/internal/release"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -452,31 +453,37 @@ func (c *Chain) HomeProblems(f *api.Findings) {
 
 		switch {
 		case z.held[origin] && z.waits(origin):
-			f.Warn("zone %s has moved to %s, which waits like an edit: an older version is served", name, place).
+			f.Add(trouble.ZoneMoved, name,
+				"zone %s has moved to %s, which waits like an edit: an older version is served", name, place).
 				Do("wait, or serve it now: leeward reload %s", name)
 		case z.held[origin], slices.Contains(z.lastResort, z.File(origin)):
-			f.Warn("zone %s has moved to %s, which is not in service here: an older version is served", name, place).
+			f.Add(trouble.ZoneMoved, name,
+				"zone %s has moved to %s, which is not in service here: an older version is served", name, place).
 				Do("%s", c.movedAdvice(origin, home.Node))
 		case !home.Deleted.IsZero() && z.Bases.Zone(origin) == nil && z.Newest.Zone(origin) != nil && earlier != nil:
-			f.Warn("zone %s was deleted, but nodes of an earlier release may serve it from a file or a primary", name).
+			f.Add(trouble.ZoneMoved, name,
+				"zone %s was deleted, but nodes of an earlier release may serve it from a file or a primary", name).
 				Do("remove that source of the zone, or upgrade %s", util.FirstFew(earlier, 5, ", "))
 		case c.Store.File(origin) == "" || !z.LeftBehind(origin):
 		case !home.Deleted.IsZero() && z.records.Head(origin) == nil:
-			f.Warn("zone %s was deleted: %s is not served", name, c.Store.File(origin)).
+			f.Add(trouble.ZoneMoved, name, "zone %s was deleted: %s is not served", name, c.Store.File(origin)).
 				Do("remove that file, and run leeward reload; or change a record in it, to serve the zone again")
 		case z.Bases.Zone(origin) == nil:
-			f.Warn("zone %s has moved to %s, which is gone: %s is not served", name, place, c.Store.File(origin)).
+			f.Add(trouble.ZoneMoved, name,
+				"zone %s has moved to %s, which is gone: %s is not served", name, place, c.Store.File(origin)).
 				Do("remove that file, and run leeward reload; or put a file on %s", home.Node)
 		case file != nil && !unread[origin] && slices.Contains(home.Left, file.Digest().String()):
 			if removable++; removable <= mostNotes {
-				f.Note("zone %s has moved to %s: remove %s, and run leeward reload", name, place, c.Store.File(origin))
+				f.Add(trouble.FileLeftOver, name,
+					"zone %s has moved to %s: remove %s, and run leeward reload", name, place, c.Store.File(origin))
 			}
 		default:
-			f.Warn("zone %s has moved to %s: edits in %s are not served", name, place, c.Store.File(origin)).
+			f.Add(trouble.ZoneMoved, name,
+				"zone %s has moved to %s: edits in %s are not served", name, place, c.Store.File(origin)).
 				Do("repeat them in %s; then remove that file, and run leeward reload", place)
 		}
 	}
 	if more := removable - mostNotes; more > 0 {
-		f.Note("the same goes for %s", util.Plural(more, "more zone"))
+		f.Add(trouble.FileLeftOver, trouble.ThisNode, "the same goes for %s", util.Plural(more, "more zone"))
 	}
 }

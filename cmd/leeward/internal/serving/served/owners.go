@@ -8,6 +8,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -224,7 +225,8 @@ func (c *Chain) TokenProblems(f *api.Findings) {
 	}
 
 	if slices.Sort(left); len(left) > 0 {
-		f.Note("older tokens still have a zone that was deleted or got a new token: %s; revoke those of a former owner",
+		f.Add(trouble.FormerCustomer, trouble.ThisNode,
+			"older tokens still have a zone that was deleted or got a new token: %s; revoke those of a former owner",
 			util.FirstFew(left, 5, ", "))
 	}
 }

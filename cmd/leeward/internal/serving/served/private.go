@@ -19,6 +19,7 @@ import (
 	"leeward/cmd/leeward/internal/state"
 	"leeward/dnsserver"
 	"leeward/internal/release"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/update"
@@ -379,7 +380,8 @@ func (c *Chain) IsPrivate(name zones.Name) bool {
 func (c *Chain) PrivateProblems(f *api.Findings) {
 	p := c.privacy.Load()
 	if p.fault != nil {
-		f.Warn("cannot store which zones are private, or tell the other nodes: %v", p.fault).
+		f.Add(trouble.PrivateInDoubt, trouble.ThisNode,
+			"cannot store which zones are private, or tell the other nodes: %v", p.fault).
 			Do("check that state.directory has free space, and that all nodes have the same zones.private")
 	}
 	if p.zones == nil {
@@ -400,24 +402,27 @@ func (c *Chain) PrivateProblems(f *api.Findings) {
 		}
 	}
 	if unknown != nil && !c.Current().Empty() {
-		f.Warn("zones.private has %s, but this node has no such zone: the entry hides nothing",
+		f.Add(trouble.NoSuchZone, unknown[0],
+			"zones.private has %s, but this node has no such zone: the entry hides nothing",
 			util.FirstFew(unknown, 5, ", ")).Do("correct zones.private, or give these names their own zone")
 	}
 	if waiting != nil {
-		f.Warn("new zones are answered to nobody until the configuration is in use, which may make them private: %s",
+		f.Add(trouble.ZoneHidden, waiting[0],
+			"new zones are answered to nobody until the configuration is in use, which may make them private: %s",
 			util.FirstFew(waiting, 5, ", ")).Do("leeward reload --config-too")
 	}
 	if missing != nil {
-		f.Warn("this node answers %s to nobody: zones.private has or had it on %s, but lacks it here",
+		f.Add(trouble.ZoneHidden, missing[0],
+			"this node answers %s to nobody: zones.private has or had it on %s, but lacks it here",
 			util.FirstFew(missing, 5, ", "), cmp.Or(other, "a node")).
 			Do("set the same zones.private on all nodes. To make the zones public, " +
 				"reload with their entries, and then without them on all running nodes")
 	}
 	if text := derive.BelowPrivate(p.config, p.zones, c.Current().Bases); text != "" {
-		f.Warn("%s", text)
+		f.Add(trouble.PrivateInDoubt, trouble.ThisNode, "%s", text)
 	}
 	if nodes := c.nodesWithout(release.PrivateZones); nodes != nil {
-		f.Warn("an earlier release runs on %s, and knows no private zones: "+
+		f.Add(trouble.OlderRelease, trouble.ThisNode, "an earlier release runs on %s, and knows no private zones: "+
 			"it answers everyone for %s, unless it gets the zone by zones.follow",
 			util.FirstFew(nodes, 5, ", "), util.FirstFew(all, 5, ", ")).Do("upgrade or stop these nodes")
 	}

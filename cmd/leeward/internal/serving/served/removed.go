@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/journal"
@@ -139,11 +140,13 @@ func (c *Chain) RemovedProblems(f *api.Findings) {
 	origins := slices.Collect(maps.Keys(copies))
 	switch names := util.Map(origins, zones.Name.Bare); {
 	case len(names) == 1:
-		f.Note("zone %s was removed: to get it back within %d days, copy %s among the zone files",
+		f.Add(trouble.ZoneRemoved, names[0],
+			"zone %s was removed: to get it back within %d days, copy %s among the zone files",
 			names[0], removedDays, copies[origins[0]])
 	case len(names) > 1:
 		slices.Sort(names)
-		f.Note("zones %s were removed: to get one back within %d days, copy it from %s among the zone files",
+		f.Add(trouble.ZoneRemoved, names[0],
+			"zones %s were removed: to get one back within %d days, copy it from %s among the zone files",
 			util.FirstFew(names, 3, ", "), removedDays, c.removed.directory)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/incidents/risks"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones/delegation"
@@ -120,7 +120,7 @@ func (d *drill) testNodes() {
 		}
 	}
 	for _, f := range d.status.Findings {
-		if risks.Kind(f.Risk) == "port" && f.Level != api.LevelNote {
+		if f.Code == trouble.Port && f.Level != api.LevelNote {
 			d.add(Failed, f.Do, "%s", f.Text)
 		}
 	}

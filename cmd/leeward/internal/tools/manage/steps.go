@@ -14,6 +14,7 @@ import (
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -69,7 +70,7 @@ func (j *job) addSync(s *steps, names []string) {
 
 func (j *job) settingsDiffer() bool {
 	return slices.ContainsFunc(j.status.Findings, func(f api.Finding) bool {
-		return strings.HasPrefix(f.Risk, "settings/")
+		return f.Code == trouble.Settings
 	})
 }
 

@@ -3,7 +3,6 @@
 package signed
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/output"
 	"leeward/cmd/leeward/internal/serving/dnssec"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
@@ -207,13 +207,13 @@ func SecondProvider(keys []api.SigningKey) bool {
 // While the key changes, a note says so.
 func signingFindings(z api.SigningStatus, ds parentTags) []api.Finding {
 	name, list := BareName(z.Zone), []api.Finding{}
-	add := func(level, text, do string) { list = append(list, api.Finding{Level: level, Text: text, Do: do}) }
+	add := func(kind trouble.Kind, text, do string) { list = append(list, api.NewFinding(kind, name, text, do)) }
 	if z.Problem != "" {
 		do := "correct secret_file in zones.signing, then: leeward reload --config-too"
 		if z.Stage == "" || strings.Contains(z.Problem, "DNSKEY") {
 			do = "correct zones.signing or the DNSKEY records of the zone, then: leeward reload --config-too"
 		}
-		add(api.LevelUsers, fmt.Sprintf("queries for %s get SERVFAIL: %s", name, z.Problem), do)
+		add(trouble.CannotSign, fmt.Sprintf("queries for %s get SERVFAIL: %s", name, z.Problem), do)
 		return list
 	}
 	if IsUnsigning(z.Stage) {
@@ -221,7 +221,9 @@ func signingFindings(z api.SigningStatus, ds parentTags) []api.Finding {
 	}
 	if len(ds.stray)+len(ds.passive) > 0 && len(ds.matching) == 0 {
 		if right := withKey(z.Members, ds.stray); right != "" {
-			add(api.LevelUsers, fmt.Sprintf("the DS of the parent zone (%s) matches the key of %s, but not that of this node: resolvers reject the answers of this node", tagList(ds.stray), right),
+			add(trouble.Bogus,
+				fmt.Sprintf("the DS of the parent zone (%s) matches the key of %s, but not that of this node: "+
+					"resolvers reject the answers of this node", tagList(ds.stray), right),
 				fmt.Sprintf("copy zones.signing and the secret file from %s to this node, then run here: leeward reload --config-too", right))
 			return list
 		}
@@ -229,36 +231,32 @@ func signingFindings(z api.SigningStatus, ds parentTags) []api.Finding {
 	}
 	for _, flaw := range z.Flaws {
 		if len(ds.matching) == 0 {
-			flaw.Level = api.LevelWarning
+			flaw = flaw.Unfelt()
 		}
 		list = append(list, flaw)
 	}
 	wrong := ProblemMembers(z.Members)
 	for _, m := range wrong {
-		level := api.LevelWarning
+		kind := trouble.SigningFlaw
 		if len(ds.matching) > 0 && SignsOtherwise(m) {
-			level = api.LevelUsers
+			kind = trouble.Bogus
 		}
-		add(level, m.Name+" "+m.Problem, m.Do)
+		add(kind, m.Name+" "+m.Problem, m.Do)
 	}
 	if len(ds.matching) > 0 {
 		list = append(list, otherDS(z.SignedZone, ds)...)
 	}
 	switch {
 	case z.Parent.Problem != "":
-		add(api.LevelNote, "the parent zone could not be asked for its DS: "+z.Parent.Problem, "")
+		add(trouble.SigningStep, "the parent zone could not be asked for its DS: "+z.Parent.Problem, "")
 	case len(ds.matching)+len(ds.passive)+len(ds.stray) == 0 && len(wrong) == 0 && len(barsDS(z.Flaws)) == 0:
-		add(api.LevelNote, "the parent zone has no DS yet, so resolvers do not validate answers",
+		add(trouble.SigningStep, "the parent zone has no DS yet, so resolvers do not validate answers",
 			"once the zone has been signed for its longest TTL, give the registrar the DS: leeward dnssec ds "+name)
 	}
 	if IsChanging(z.SignedZoneMembers) {
-		add(api.LevelNote, changeProgress(z.SignedZone), "")
+		add(trouble.SigningStep, changeProgress(z.SignedZone), "")
 	}
-	levels := []string{api.LevelUsers, api.LevelWarning, api.LevelNote}
-	slices.SortStableFunc(list, func(a, b api.Finding) int {
-		return cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level))
-	})
-	return list
+	return api.SortFindings(list)
 }
 
 // changeProgress says how far the change of a key has come, and how it goes on.
@@ -275,9 +273,9 @@ func changeProgress(z api.SignedZone) string {
 // noMatchingDS returns the finding for a parent zone whose DS records do not validate the answers of this node.
 func noMatchingDS(z api.SignedZone, ds parentTags) api.Finding {
 	name, tags := BareName(z.Zone), tagList(slices.Concat(ds.passive, ds.stray))
-	f := api.Finding{Level: api.LevelUsers,
-		Text: fmt.Sprintf("the DS of the parent zone (%s) matches no key: resolvers reject all answers", tags),
-		Do:   "sign with the former secret again, or replace the DS at the registrar: leeward dnssec ds " + name}
+	f := api.NewFinding(trouble.Bogus, name,
+		fmt.Sprintf("the DS of the parent zone (%s) matches no key: resolvers reject all answers", tags),
+		"sign with the former secret again, or replace the DS at the registrar: leeward dnssec ds "+name)
 	if len(ds.passive) > 0 || SecondProvider(z.Keys) {
 		f.Text = fmt.Sprintf("the key of the parent zone's DS (%s) does not sign the DNSKEY records here: "+
 			"resolvers reject the answers of this node", tags)
@@ -299,28 +297,30 @@ func noMatchingDS(z api.SignedZone, ds parentTags) api.Finding {
 
 // otherDS returns what is missing or needless in a parent zone that has a valid DS.
 func otherDS(z api.SignedZone, ds parentTags) (list []api.Finding) {
-	add := func(level, do, format string, args ...any) {
-		list = append(list, api.Finding{Level: level, Text: fmt.Sprintf(format, args...), Do: do})
+	add := func(kind trouble.Kind, do, format string, args ...any) {
+		list = append(list, api.NewFinding(kind, BareName(z.Zone), fmt.Sprintf(format, args...), do))
 	}
 	switch name := BareName(z.Zone); {
 	case !ds.former || len(ParentKeys(z.Keys)) == 0:
 	case z.Stage == string(dnssec.Published):
-		add(api.LevelWarning, "go on with the change; or, after --abort, replace it: leeward dnssec ds "+name,
+		add(trouble.DSOutdated, "go on with the change; or, after --abort, replace it: leeward dnssec ds "+name,
 			"the parent zone has the DS of the next key (%s), which does not sign the zone yet", tagList(ds.matching))
 	default:
-		add(api.LevelWarning, "replace it at the registrar: leeward dnssec ds "+name,
+		add(trouble.DSOutdated, "replace it at the registrar: leeward dnssec ds "+name,
 			"the parent zone still has the DS of a former key (%s)", tagList(ds.matching))
 	}
 
 	switch {
 	case len(ds.stray) > 0 && SecondProvider(z.Keys):
-		add(api.LevelNote, "", "the parent zone has another DS (%s), which may be that of the other provider", tagList(ds.stray))
+		add(trouble.SigningStep, "",
+			"the parent zone has another DS (%s), which may be that of the other provider", tagList(ds.stray))
 	case len(ds.stray) > 0:
-		add(api.LevelWarning, "remove it at the registrar, unless a key is being changed",
+		add(trouble.DSOutdated, "remove it at the registrar, unless a key is being changed",
 			"the parent zone also has a DS that matches no key: %s", tagList(ds.stray))
 	case SecondProvider(z.Keys) && len(ds.passive) == 0:
-		add(api.LevelNote, "", "the zone's records have keys that do not sign here: if another provider signs with them, "+
-			"the parent zone needs its DS too")
+		add(trouble.SigningStep, "",
+			"the zone's records have keys that do not sign here: if another provider signs with them, "+
+				"the parent zone needs its DS too")
 	}
 	return list
 }
@@ -338,16 +338,21 @@ func barsDS(flaws []api.Finding) []api.Finding {
 //	leaving              has a DS       warning: remove it
 //	leaving, removed     any other      note: take the next step
 func unsignFindings(name string, stage dnssec.Stage, parent []string) []api.Finding {
+	only := func(kind trouble.Kind, text, do string) []api.Finding {
+		return []api.Finding{api.NewFinding(kind, name, text, do)}
+	}
+
 	switch {
 	case stage == dnssec.Unsigned && len(parent) > 0:
-		return []api.Finding{{Level: api.LevelUsers, Text: "the zone is unsigned, but the parent zone has a DS: resolvers reject all answers",
-			Do: "sign the zone again: leeward dnssec unsign " + name + " --abort"}}
+		return only(trouble.Bogus, "the zone is unsigned, but the parent zone has a DS: resolvers reject all answers",
+			"sign the zone again: leeward dnssec unsign "+name+" --abort")
 	case stage == dnssec.Unsigned:
-		return []api.Finding{{Level: api.LevelNote, Text: "the zone is unsigned: an operator has stopped signing it"}}
+		return only(trouble.SigningStep, "the zone is unsigned: an operator has stopped signing it", "")
 	case stage == dnssec.Leaving && len(parent) > 0:
-		return []api.Finding{{Level: api.LevelWarning, Text: "the zone is becoming unsigned, but the parent zone still has a DS", Do: "remove the DS at the registrar"}}
+		return only(trouble.DSOutdated, "the zone is becoming unsigned, but the parent zone still has a DS",
+			"remove the DS at the registrar")
 	}
-	return []api.Finding{{Level: api.LevelNote, Text: "the zone is becoming unsigned", Do: "take the next step: leeward dnssec unsign " + name}}
+	return only(trouble.SigningStep, "the zone is becoming unsigned", "take the next step: leeward dnssec unsign "+name)
 }
 
 // withKey returns the first member that publishes a key with one of these tags, or "".

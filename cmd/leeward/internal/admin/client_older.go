@@ -1,0 +1,36 @@
+package admin
+
+import (
+	"strings"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/trouble"
+)
+
+// Nodes of older releases say some things only in English. This file turns those texts into the fields of today, so
+// that
+// no command reads them. The texts here are those that were released, and must not follow a change of wording.
+
+// convertStatus completes the status of an older node.
+func convertStatus(s api.Status) api.Status {
+	if s.Findings == nil {
+		for _, problem := range s.Problems {
+			s.Findings = append(s.Findings, api.Finding{Level: api.LevelWarning, Text: problem})
+		}
+	}
+
+	for at, f := range s.Findings {
+		if f.Code == "" {
+			s.Findings[at].Code, s.Findings[at].Subject = codeOf(f)
+		}
+	}
+	return s
+}
+
+// codeOf returns the code and subject of a finding without them. They stay empty if no command depends on them.
+func codeOf(f api.Finding) (kind trouble.Kind, subject string) {
+	if strings.Contains(f.Text, " to nobody") {
+		return trouble.ZoneHidden, ""
+	}
+	return trouble.ParseID(f.Risk)
+}
