@@ -235,3 +235,6 @@ func (v *Verdict) failsOnlyBy(cause Cause) bool {
 func (v *Verdict) Hidden() bool {
 	return v.Measured == Down && v.failure&(gradeHidden|gradeUnseen) != 0
 }
+
+// SeenByOneNode reports whether only one node finds the target silent, so that the way from that node may be at fault.
+func (v *Verdict) SeenByOneNode() bool { return v.byOneNode }
