@@ -158,13 +158,16 @@ func (c watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
+// ErrNoStream means that this node cannot connect to the gossip port of a member.
+var ErrNoStream = errors.New("cannot open a stream")
+
 func (n *Node) open(ctx context.Context, member string, protocols []string) (net.Conn, error) {
 	ctx, stop := context.WithTimeout(ctx, dialTimeout)
 	defer stop()
 
 	s, err := n.dial(ctx, member, protocols)
 	if err != nil {
-		return nil, fmt.Errorf("cannot open a stream to node %s: %w", member, err)
+		return nil, fmt.Errorf("%w to node %s: %w", ErrNoStream, member, err)
 	}
 	return s, nil
 }

@@ -59,7 +59,7 @@ func (a *responder) answerAlias() (rcode int) {
 	}
 
 	if failure.text != "" {
-		if failure.text == lacksRecords {
+		if failure.code == extendedNotReady {
 			return a.failIncomplete()
 		}
 		if a.hops > 0 {

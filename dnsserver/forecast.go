@@ -57,6 +57,9 @@ type ForecastMove struct {
 	// healthy
 	To string `json:"to"`
 
+	FromText string `json:"from_text"` // from, in words for people, which may change
+	ToText   string `json:"to_text"`   // the same for to
+
 	Drained     bool    `json:"to_drained"`   // drained colos would answer, because nothing is healthy
 	DemandShare float64 `json:"demand_share"` // share of recent steered answers, 0 to 1; 0: not known
 	ClientShare float64 `json:"client_share"` // share of all IPv4 addresses, not of your users, 0 to 1
@@ -68,6 +71,8 @@ type ForecastMove struct {
 
 	// large cities near most of these clients, such as "Tokyo, Seoul, Osaka"; "": everywhere, or not known
 	Cities string `json:"cities"`
+
+	samePlace bool // only the health of the destination changes
 }
 
 // maxRegions limits the regions listed for a move.
@@ -153,6 +158,7 @@ type Flow struct {
 type FlowEnd struct {
 	Colos []string `json:"colos"` // empty: the answer has no colo
 	Words string   `json:"words"` // the destination as text, in the format of ForecastMove.to
+	Text  string   `json:"text"`  // the same, in words for people, which may change
 
 	drained   bool // drained colos answer
 	failsOpen bool // the colos answer although none of them is healthy
@@ -400,7 +406,7 @@ func (s *Server) Moved(before, after *View, enough func() bool) Moved {
 
 		sets, share, demand := w.sets[reach], 0., 0.
 		for _, move := range w.moves(reach) {
-			if differentColos(move.From, move.To) {
+			if !move.samePlace {
 				share += move.ClientShare
 				demand += move.DemandShare
 			}

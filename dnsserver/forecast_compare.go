@@ -123,7 +123,7 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 			client := group.client
 			client.Key = steering.Key(key)
 			for _, t := range w.transits(reach, client) {
-				m := fromTo{t.from.Words, t.to.Words, t.to.drained}
+				m := fromTo{t.from.Words, t.to.Words, t.from.Text, t.to.Text, t.to.drained, t.from.isSamePlace(t.to)}
 				if m.from == m.to {
 					continue
 				}
@@ -144,11 +144,14 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 		move := ForecastMove{
 			From:        m.from,
 			To:          m.to,
+			FromText:    m.fromText,
+			ToText:      m.toText,
 			Drained:     m.drained,
 			DemandShare: of.demand,
 			ClientShare: of.share,
 			Regions:     of.names(w.now.Network),
 			InAll:       len(of.regions),
+			samePlace:   m.samePlace,
 		}
 		if w.withCities {
 			move.Cities = w.citiesOf(reach, of)
@@ -167,8 +170,10 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 
 // fromTo describes the answer that some clients get now, and the answer that they would get after the change.
 type fromTo struct {
-	from, to string
-	drained  bool // drained colos would answer
+	from, to         string
+	fromText, toText string
+	drained          bool // drained colos would answer
+	samePlace        bool
 }
 
 // movedClients sums up clients that would get a different answer.
@@ -195,14 +200,6 @@ func (m *movedClients) largest() []*steering.Region {
 // names returns the names of the largest regions.
 func (m *movedClients) names(n *steering.Network) []string {
 	return util.NotNil(util.Map(m.largest(), func(r *steering.Region) string { return regionName(n, r) }))
-}
-
-// failingOpen is appended to colos that answer although none of them is healthy.
-const failingOpen = " (failing open)"
-
-// differentColos reports whether from and to name different colos. It ignores the suffix failingOpen.
-func differentColos(from, to string) bool {
-	return strings.TrimSuffix(from, failingOpen) != strings.TrimSuffix(to, failingOpen)
 }
 
 // singleUpstream returns the upstream that all usable uplinks of an RRset depend on, or "" if there is none.
@@ -264,12 +261,13 @@ func (w *comparison) endOf(v *View, reach *steering.Reach, c *steering.Choice) F
 	end := FlowEnd{Colos: []string{}, drained: c.Row == steering.RowDrained}
 	switch c.Row {
 	case steering.RowFallback:
-		end.Words = "fallback"
+		end.Words, end.Text = "fallback", "fallback"
 		return end
 	case steering.RowClosed:
 		if end.Words = "nothing"; c.OnlyIPv4 {
 			end.Words = "IPv4 only"
 		}
+		end.Text = end.Words
 		return end
 	}
 
@@ -284,9 +282,11 @@ func (w *comparison) endOf(v *View, reach *steering.Reach, c *steering.Choice) F
 	}
 
 	end.Words = strings.Join(end.Colos, "+")
+	end.Text = end.Words
 	end.failsOpen = c.Row >= steering.RowFailOpen
 	if end.failsOpen {
-		end.Words += failingOpen
+		end.Words += " (failing open)"
+		end.Text += " (down)"
 	}
 	return end
 }

@@ -64,7 +64,7 @@ type NameHealth struct {
 	ByHost    bool   `json:"by_host"`    // the policy has hosts=, so the lists have hosts, not colos
 	Cause     string `json:"cause"`      // why most probes fail, if nothing is healthy; "": not known
 
-	KnownAs string `json:"known_as,omitempty"` // in a forecast or drain: the name that its owner knows
+	KnownAs string `json:"known_as,omitempty"` // the name that its owner knows; may be absent if that is the same
 }
 
 // Unit returns what the policy of the name chooses among: "host", "address" or "colo".

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,6 +67,7 @@ func (c *collector) parseFile(src Source) (*content, error) {
 		data, err = c.open(src.File, "")
 	}
 	if err != nil {
+		c.isDenied = errors.Is(err, fs.ErrPermission)
 		c.addFault(filePosition{file: src.File}.fault("", fileError(err)))
 		return nil, c.err()
 	}

@@ -40,6 +40,8 @@ type collector struct {
 	nameBuffer   []byte // for the result of absoluteName
 	recordBuffer []byte // owner and rdata of the last record that came in wire form
 	lastOwner    Name   // owner of the last record; the next records with the same owner share this value
+
+	isDenied bool // this process may not read the file
 }
 
 // largeRRset keeps the work for one more record small, although an RRset has many.

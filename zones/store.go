@@ -3,7 +3,9 @@ package zones
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
 	"log/slog"
 	"maps"
@@ -215,6 +217,8 @@ type Status struct {
 	RolledBack time.Time // when an operator rolled back to the version in service; zero: never
 	Error      string    // why the file is not served; "": it is served
 	Held       bool      // Error says that an edit is held
+	Gone       bool      // Error says that the file is missing, and what to do
+	Denied     bool      // Error says that this process may not read the file
 	Warnings   []Warning // of the version in service
 }
 
@@ -261,6 +265,7 @@ func (s *publicState) status() Status {
 
 	if err := s.err(); err != nil {
 		status.Error, status.Held = err.Error(), s.isHeld()
+		status.Gone, status.Denied = errors.Is(err, errGone), errors.Is(err, fs.ErrPermission)
 	}
 	return status
 }

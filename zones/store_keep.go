@@ -129,6 +129,17 @@ func (s *Store) save(st *state) {
 	}
 }
 
+// Unsaved returns why a version in service is not on the disk, or nil if all are. It takes no lock.
+func (s *Store) Unsaved() error {
+	all := s.published.Load().states
+	for i := range all {
+		if err := all[i].saveError(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // KeepAll saves all versions in service that are not saved yet. Run does so automatically.
 func (s *Store) KeepAll() error {
 	s.mu.Lock()

@@ -111,6 +111,9 @@ func (s *Store) read(ctx context.Context, sc scan, f zoneFile, mem *arena) *read
 		c, r.content, r.err = parseZone(src, r.at)
 		r.inputs, r.touched, r.rejected = c.inputs, c.touched, c.refusedProbes
 		r.fragment = r.err != nil && !c.hasApex()
+		if c.isDenied {
+			r.err = deniedError{r.err}
+		}
 		if r, wait := s.writtenMeanwhile(sc, f, r.inputs); wait {
 			return r
 		}
@@ -411,3 +414,8 @@ func serialNote(serial uint32, before *Zone) string {
 	}
 	return fmt.Sprintf(": secondaries will not notice until it is above %d", before.serial)
 }
+
+// deniedError is the error for a zone file that this process may not read.
+type deniedError struct{ error }
+
+func (d deniedError) Unwrap() []error { return []error{d.error, fs.ErrPermission} }

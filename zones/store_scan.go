@@ -389,12 +389,14 @@ func (s *Store) dropOrKeep(st *state, sc scan, l missingFiles) []Outcome {
 	return []Outcome{st.outcome(Kept)}
 }
 
+var errGone = errors.New("is gone")
+
 // goneError returns the error for a missing file.
 func (st *state) goneError() error {
 	if st.id.origin == "" {
-		return fmt.Errorf("%s is gone", st.file)
+		return fmt.Errorf("%s %w", st.file, errGone)
 	}
-	return fmt.Errorf("zone %s: %s is gone", st.id.origin.Bare(), st.file)
+	return fmt.Errorf("zone %s: %s %w", st.id.origin.Bare(), st.file, errGone)
 }
 
 func (st *state) outcome(action Action) Outcome {

@@ -244,12 +244,12 @@ func (r *responder) Ask(q question, a *answer) error {
 // if the context ends first. A request is handled at most once: if Ask cannot know whether it has been handled, Ask
 // returns ErrUnknown.
 func (l *Log) Ask(ctx context.Context, request []byte) ([]byte, error) {
-	reason := errors.New("no majority of the voting nodes is connected")
+	reason := errNoMajority
 	for {
 		leader := ""
 		err := l.wait(ctx, func() bool {
-			if leader = l.leader; l.problem != "" {
-				reason = errors.New(l.problem)
+			if leader = l.leader; l.problem != nil {
+				reason = l.problem
 			}
 			return leader != "" && (leader != l.Self || l.lead != nil && l.lead.accepts)
 		})

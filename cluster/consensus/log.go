@@ -85,7 +85,7 @@ type Log struct {
 	handling int                 // number of running requests, including those of earlier leaderships
 	leader   string              // empty if unknown
 	lost     time.Time           // when the leader last changed; at first, when Raft started
-	problem  string              // why Raft does not run
+	problem  error               // why Raft does not run; nil: it does
 
 	unused    bool // see Status
 	recovered bool // see Status
@@ -96,12 +96,9 @@ type Log struct {
 	bothChanged bool // the log that the next recovery replaces has changes that this one lacks
 }
 
-// notStarted is the problem that Status reports before Run has opened the directory.
-const notStarted = "not started"
-
 // New returns a log. It starts nothing.
 func New(o Options) (*Log, error) {
-	l := &Log{Options: o, machine: &machine{Machine: o.Machine}, changed: make(chan struct{}), problem: notStarted}
+	l := &Log{Options: o, machine: &machine{Machine: o.Machine}, changed: make(chan struct{}), problem: errNotStarted}
 	l.streams, l.unlisted = newStreams(l), map[string]greeting{}
 	if o.Self == "" || o.Directory == "" || o.Machine == nil || o.Handle == nil || o.Logger == nil {
 		return nil, errors.New("an option is missing")
@@ -173,6 +170,7 @@ type Status struct {
 	// leader.
 	Applied uint64
 	Problem string // why this node does not take part, such as a full disk; empty: it does
+	Fault   Fault  // the kind of Problem
 	Voters  []Voter
 	// Members has an entry for each node that gets the log. The value is true if the node votes. Members differs from
 	// Voters while the list of voting nodes changes.
@@ -188,6 +186,7 @@ type Voter struct {
 	Name    string
 	Contact time.Time // last answer; zero: none since this node started; this node itself: now
 	Problem string    // why the last request failed, or how the node's configuration differs; empty: none
+	Fault   Fault     // the kind of Problem
 }
 
 // Status returns the state of the log.
@@ -198,7 +197,8 @@ func (l *Log) Status() Status {
 	st := Status{
 		Leader:    l.leader,
 		Majority:  l.leader != "",
-		Problem:   l.problem,
+		Problem:   textOf(l.problem),
+		Fault:     faultOf(l.problem),
 		Unused:    l.unused,
 		Recovered: l.recovered,
 	}
@@ -211,11 +211,11 @@ func (l *Log) Status() Status {
 	}
 
 	for _, name := range l.listed {
-		v := Voter{Name: name, Contact: time.Now(), Problem: l.problem}
+		heard, problem := time.Now(), l.problem
 		if c := l.contacts[name]; c != nil {
-			v.Contact, v.Problem = c.time, c.problem
+			heard, problem = c.time, c.problem
 		}
-		st.Voters = append(st.Voters, v)
+		st.Voters = append(st.Voters, Voter{name, heard, textOf(problem), faultOf(problem)})
 	}
 
 	for name, g := range l.answered() {

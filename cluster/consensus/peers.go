@@ -39,7 +39,7 @@ type contact struct {
 	greeted  bool      // false: this node has not tried yet
 	answered bool      // the last greeting was answered
 	time     time.Time // time of the last answer; zero: none yet
-	problem  string    // what was wrong with the last greeting; empty: nothing
+	problem  error     // what was wrong with the last greeting; nil: nothing
 }
 
 // Greet answers with this node's greeting.
@@ -145,7 +145,7 @@ func (l *Log) greet(ctx context.Context, name string) (saved uint64) {
 		delete(l.unlisted, name)
 		switch c := l.contacts[name]; {
 		case c != nil && err != nil:
-			c.greeted, c.answered, c.problem = true, false, err.Error()
+			c.greeted, c.answered, c.problem = true, false, err
 		case c != nil:
 			*c = contact{greeting: *g, greeted: true, answered: true, time: time.Now(), problem: l.compare(*g)}
 		case err == nil && name != l.Self:
@@ -190,16 +190,16 @@ func (l *Log) allGreeted() bool {
 	return true
 }
 
-// compare checks the greeting of another voting node, and returns the problem, or "". The caller has the lock.
-func (l *Log) compare(g greeting) string {
+// compare checks the greeting of another voting node. The caller has the lock.
+func (l *Log) compare(g greeting) error {
 	switch {
 	case l.isRival(g):
-		return fmt.Sprintf("it has another log: if this lasts for two minutes, stop one of the two nodes, and remove "+
-			"its directory (here %s)", l.Directory)
+		return fmt.Errorf("%w: if this lasts for two minutes, stop one of the two nodes, and remove "+
+			"its directory (here %s)", errRival, l.Directory)
 	case !slices.Equal(g.Voters, l.listed):
-		return "its list of voting nodes is different: " + strings.Join(g.Voters, ", ")
+		return fmt.Errorf("its list of voting nodes is different: %s", strings.Join(g.Voters, ", "))
 	}
-	return ""
+	return nil
 }
 
 // isRival reports whether a greeting is from a node with another log. The caller has the lock.
@@ -314,8 +314,8 @@ func (l *Log) Peers(ctx context.Context, all bool) []Peer {
 
 	l.mu.Lock()
 	listed, s := l.listed, l.session
-	locked := strings.HasSuffix(l.problem, errLocked.Error())
-	failed := closed && l.problem != "" && l.problem != notStarted && !locked
+	mayStart := errors.Is(l.problem, errNotStarted) || errors.Is(l.problem, errLocked)
+	failed := closed && l.problem != nil && !mayStart
 	l.mu.Unlock()
 
 	names := l.others(all)

@@ -50,7 +50,7 @@ func (l *Log) Recover(ctx context.Context) error {
 // mayRecover returns why this node must not go on alone, or nil. The caller has the lock.
 func (l *Log) mayRecover() error {
 	if l.session == nil && l.waiting == "" {
-		return fmt.Errorf("the log is not in service: %s", l.problem)
+		return fmt.Errorf("the log is not in service: %s", textOf(l.problem))
 	}
 
 	leader, voters, present := l.leader, l.session.voters(), 0

@@ -84,11 +84,11 @@ func (l *Log) mayOpen() bool {
 func (l *Log) report(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.problem == err.Error() {
+	if textOf(l.problem) == err.Error() {
 		return
 	}
 
-	l.problem = err.Error()
+	l.problem = err
 	level := slog.LevelError
 	if errors.Is(err, errLocked) || errors.Is(err, errWaiting) {
 		level = slog.LevelWarn
@@ -303,7 +303,7 @@ func (s *session) start(ctx context.Context) (err error) {
 	}
 
 	s.started, s.ahead, s.compared = time.Now(), map[string]bool{}, map[string]uint64{}
-	s.log.update(func() { s.log.session, s.log.problem = s, "" })
+	s.log.update(func() { s.log.session, s.log.problem = s, nil })
 	servers := s.raft.GetConfiguration().Configuration().Servers
 	if len(servers) == 1 && servers[0].ID == config.LocalID {
 		// When its timeout becomes shorter, Raft checks it at once. So a single node leads without waiting.

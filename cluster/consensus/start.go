@@ -78,10 +78,10 @@ func (s *session) prepare(ctx context.Context, config *raft.Config) error {
 			if err == nil {
 				return s.enter(cluster)
 			}
-			step.wait = fmt.Sprintf("for the log of %s: %v", step.join, err)
+			step.wait = fmt.Errorf("for the log of %s: %w", step.join, err)
 		}
 
-		l.report(fmt.Errorf("%w %s", errWaiting, step.wait))
+		l.report(fmt.Errorf("%w %w", errWaiting, step.wait))
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -118,7 +118,7 @@ func configuration(voters []string) (c raft.Configuration) {
 type firstStep struct {
 	begin string // begin the log of the cluster with this name
 	join  string // ask this node for the log
-	wait  string // wait; the text says for what
+	wait  error  // wait; the text says for what
 }
 
 // begin decides what a node without a log does. The first entry of a log is the list of voting nodes, and any further
@@ -147,19 +147,18 @@ func begin(self, cluster string, listed []string, contacts map[string]*contact) 
 		return firstStep{join: c.greeting.Leader}
 	}
 	if name, c := first(used); c != nil {
-		const format = "for a leader: %s has the log, but no majority of the voting nodes is connected"
-		return firstStep{wait: fmt.Sprintf(format, name)}
+		return firstStep{wait: fmt.Errorf("for a leader: %s has the log, but %w", name, errNoMajority)}
 	}
 
 	if name, c := first(func(c *contact) bool { return c.time.IsZero() }); c != nil {
-		return firstStep{wait: fmt.Sprintf("for the first contact with %s: %s", name, c.problem)}
+		return firstStep{wait: fmt.Errorf("for the first contact with %s: %s", name, textOf(c.problem))}
 	}
 	if name, c := first(func(c *contact) bool { return !slices.Equal(c.greeting.Voters, listed) }); c != nil {
 		const format = "until all nodes have the same list of voting nodes: %s has %s"
-		return firstStep{wait: fmt.Sprintf(format, name, strings.Join(c.greeting.Voters, ", "))}
+		return firstStep{wait: fmt.Errorf(format, name, strings.Join(c.greeting.Voters, ", "))}
 	}
 	if !slices.Contains(listed, self) {
-		return firstStep{wait: "until the voting nodes have begun"}
+		return firstStep{wait: errors.New("until the voting nodes have begun")}
 	}
 
 	if _, c := first(func(c *contact) bool { return c.greeting.Index == 1 }); c != nil {

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -23,16 +24,26 @@ func TestBegin(t *testing.T) {
 	}{
 		{"there are no others", "a", []string{"a"}, nil, firstStep{begin: "own"}},
 		{"one knows the leader", "a", abc, map[string]*contact{"b": log(2, ""), "c": log(3, "c")}, firstStep{join: "c"}},
-		{"one has entries", "a", abc, map[string]*contact{"b": empty("B", abc...), "c": log(2, "")}, firstStep{wait: "for a leader: c has the log"}},
-		{"one has not been reached", "a", abc, map[string]*contact{"b": empty("B", "b"), "c": {problem: "no route"}}, firstStep{wait: "for the first contact with c: no route"}},
-		{"one has another list", "a", abc, map[string]*contact{"b": empty("B", "a", "b"), "c": empty("C", abc...)}, firstStep{wait: "until all nodes have the same list of voting nodes: b has a, b"}},
-		{"this node is not listed", "d", []string{"a", "b"}, map[string]*contact{"a": empty("A", "a", "b"), "b": empty("B", "a", "b")}, firstStep{wait: "until the voting nodes have begun"}},
+		{"one has entries", "a", abc,
+			map[string]*contact{"b": empty("B", abc...), "c": log(2, "")},
+			firstStep{wait: errors.New("for a leader: c has the log")}},
+		{"one has not been reached", "a", abc,
+			map[string]*contact{"b": empty("B", "b"), "c": {problem: errors.New("no route")}},
+			firstStep{wait: errors.New("for the first contact with c: no route")}},
+		{"one has another list", "a", abc,
+			map[string]*contact{"b": empty("B", "a", "b"), "c": empty("C", abc...)},
+			firstStep{wait: errors.New("until all nodes have the same list of voting nodes: b has a, b")}},
+		{"this node is not listed", "d", []string{"a", "b"},
+			map[string]*contact{"a": empty("A", "a", "b"), "b": empty("B", "a", "b")},
+			firstStep{wait: errors.New("until the voting nodes have begun")}},
 		{"all agree, and this is the first", "a", abc, map[string]*contact{"b": empty("B", abc...), "c": empty("C", abc...)}, firstStep{begin: "own"}},
 		{"all agree, and another is the first", "b", abc, map[string]*contact{"a": empty("A", abc...), "c": empty("C", abc...)}, firstStep{begin: "A"}},
 		{"one has begun already", "b", abc, map[string]*contact{"a": empty("A", abc...), "c": log(1, "")}, firstStep{begin: "old"}},
 	} {
 		got := begin(test.self, "own", test.listed, test.contacts)
-		if got.begin != test.want.begin || got.join != test.want.join || !strings.HasPrefix(got.wait, test.want.wait) || (got.wait == "") != (test.want.wait == "") {
+		waitFits := strings.HasPrefix(textOf(got.wait), textOf(test.want.wait)) &&
+			(got.wait == nil) == (test.want.wait == nil)
+		if got.begin != test.want.begin || got.join != test.want.join || !waitFits {
 			t.Errorf("%s: got %+v, want %+v", test.name, got, test.want)
 		}
 	}

@@ -156,7 +156,7 @@ func (s *store) read(index uint64, entry *raft.Log) error {
 
 	badSum := entry.Type == raft.LogCommand && !bytes.Equal(entry.Extensions, checksum(entry.Data))
 	if entry.Index != index || badSum {
-		return fmt.Errorf("entry %d is damaged", index)
+		return fmt.Errorf("entry %d %w", index, errBadEntry)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -60,7 +59,8 @@ func testNotifications(cmd *cobra.Command, file string) error {
 		return usageError{errors.New("nobody is notified: set incidents.webhooks (see docs/reference/notifications.md)")}
 	case err != nil:
 		absent := client == nil || errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)
-		if absent || strings.HasPrefix(err.Error(), "unknown path") { // 0.4 does not have the request
+		refusal, isRefused := errors.AsType[*api.Refusal](err)
+		if absent || (isRefused && refusal.NotFound) { // 0.4 does not have the request
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this tests only the file, not a running server: %v\n", err)
 		} else {
 			fmt.Fprintf(cmd.ErrOrStderr(), "FAILED: the server was not tested: %v\n", err)

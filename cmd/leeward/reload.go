@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -50,12 +49,9 @@ A zone whose file is gone is no longer served. If many are gone at once, they ar
 	return cmd
 }
 
-// configWords has plainer words for texts of the API. The API keeps its texts, because programs may depend on them.
-var configWords = strings.NewReplacer("taken up, but for what needs a restart: ", "applied, except what needs a restart: ", "taken up", "applied")
-
 func printReload(out, stderr io.Writer, r api.ReloadResult) {
 	if r.Config != "" {
-		fmt.Fprintf(out, "configuration %s\n", configWords.Replace(r.Config))
+		fmt.Fprintf(out, "configuration %s\n", r.ConfigText)
 	}
 	if r.Error != "" {
 		fmt.Fprintf(stderr, "configuration not changed:\n%s\n", r.Error)

@@ -136,7 +136,7 @@ func printForecast(out *output.Screen, f *dnsserver.Forecast, share string) {
 		}
 		t := output.NewTable(out, header...)
 		for _, m := range c.Moves {
-			from, to := destination(m.From), destination(m.To)
+			from, to := m.FromText, m.ToText
 			if m.Drained {
 				to += " (drained)"
 			}
@@ -161,9 +161,6 @@ func printForecast(out *output.Screen, f *dnsserver.Forecast, share string) {
 		printForecastClient(out, f.Client)
 	}
 }
-
-// destination returns where a forecast sends clients, in plain words. JSON keeps the released ones.
-func destination(words string) string { return strings.Replace(words, "(failing open)", "(down)", 1) }
 
 // unitOf returns "address", "host" or "source" if a forecast is about one, and otherwise "colo".
 func unitOf(f *dnsserver.Forecast) string {

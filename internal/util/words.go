@@ -16,9 +16,9 @@ const (
 	ReportInPrivate = "to the maintainers, in private (see SECURITY.md)"
 )
 
-// Clock formats a time of day in UTC, with the date if it is a day ago or more, or more than half a day ahead.
+// Clock formats a time of day in UTC, with the date if it is more than half a day away.
 func Clock(t, now time.Time) string {
-	if ago := now.Sub(t); -12*time.Hour <= ago && ago < 24*time.Hour {
+	if now.Sub(t).Abs() <= 12*time.Hour {
 		return t.UTC().Format(time.TimeOnly)
 	}
 	return t.UTC().Format(time.DateTime)

@@ -7,7 +7,8 @@ import (
 	"leeward/steering"
 )
 
-// Released nodes report subjects and reasons only as text. This file converts them to the values that decisions use.
+// Subjects are text, in a form that all releases share, and older releases report only the words of a reason. This file
+// converts both to the values that decisions use. No other reads them.
 
 // Event is a change, as first reported.
 type Event struct {
@@ -19,6 +20,7 @@ type Event struct {
 	OneNode bool // verdict: only one node found that, so its own path may be at fault
 
 	slow    bool     // verdict: the pages arrive, but late
+	check   string   // verdict on a service: the name of its check
 	alsoIDs []string // IDs of later reports of the same change
 }
 
@@ -32,15 +34,50 @@ type Site struct {
 
 func newEvent(r Report, from string) Event {
 	e := Event{Report: r, From: from}
+	if r.Kind == Verdict && r.Signs&Known == 0 {
+		r.Signs, r.Server = readReason(r.Reason)
+	}
 	if r.Kind == Verdict || r.Kind == Cut {
 		e.Site = siteOf(&r)
 	}
 	if r.Kind == Verdict {
-		e.Silent = strings.Contains(r.Reason, "timeout") || strings.Contains(r.Reason, "unreachable")
-		e.slow = r.To == Lossy && strings.Contains(r.Reason, "slow: ")
-		e.OneNode = strings.Contains(r.Reason, steering.OneNode)
+		e.Silent, e.OneNode = r.Signs&Silent != 0, r.Signs&OneNode != 0
+		e.slow = r.To == Lossy && r.Signs&Slow != 0
+		e.check, _, _ = strings.Cut(strings.TrimPrefix(r.On, "service:"), " of ")
 	}
 	return e
+}
+
+// slowMark is in the reason for a slow server. Older releases look for it.
+const slowMark = "slow: "
+
+// readReason returns what the reason in a report of an older release says.
+func readReason(reason string) (signs Signs, server string) {
+	for words, sign := range map[string]Signs{
+		"timeout":        Silent,
+		"unreachable":    Silent,
+		" route":         Silent,
+		slowMark:         Slow,
+		steering.OneNode: OneNode,
+	} {
+		if strings.Contains(reason, words) {
+			signs |= sign
+		}
+	}
+
+	first, _, _ := strings.Cut(reason, ": ")
+	if _, err := netip.ParseAddr(first); err == nil {
+		server = first
+	}
+	return signs, server
+}
+
+// reasonAfterState returns the reason for a sentence that has named the state already.
+func (e Event) reasonAfterState() string {
+	if e.slow {
+		return strings.Replace(e.Reason, slowMark, "", 1)
+	}
+	return e.Reason
 }
 
 func siteOf(r *Report) (s Site) {
@@ -55,11 +92,7 @@ func siteOf(r *Report) (s Site) {
 	case "address", "host":
 		s = Site{Uplink: r.Colo, Address: name, Server: true}
 	case "source", "addresses", "hoster":
-		s = Site{Uplink: r.Colo, Server: true}
-		example, _, _ := strings.Cut(r.Reason, ": ")
-		if _, err := netip.ParseAddr(example); err == nil {
-			s.Address = example
-		}
+		s = Site{Uplink: r.Colo, Address: r.Server, Server: true}
 	}
 
 	s.Colo, _, _ = strings.Cut(s.Uplink, "/")

@@ -23,3 +23,24 @@ func TestSiteOfEvent(t *testing.T) {
 		}
 	}
 }
+
+// The words of a reason count only if the report has no signs.
+func TestSignsOutrankWords(t *testing.T) {
+	for _, row := range []struct {
+		reason string
+		signs  Signs
+		silent bool
+	}{
+		{"no route to host", 0, true},
+		{"status 502", 0, false},
+		{`the page lacks "timeout"`, Known, false},
+		{"any new wording", Known | Silent, true},
+	} {
+		sent := Report{At: noon, Kind: Verdict, On: "address:::1", To: down, Reason: row.reason, Signs: row.signs}
+		page, _ := Append(nil, sent)
+		list, err := Read("ns1", page)
+		if err != nil || newEvent(list[0], up).Silent != row.silent {
+			t.Errorf("%+v: got the opposite, or %v", row, err)
+		}
+	}
+}

@@ -3,7 +3,6 @@ package incident
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"leeward/internal/util"
@@ -136,16 +135,10 @@ func (p *trouble) isRelated(q *trouble) bool {
 	if p.isOnAddresses() && p.colo == "" || q.isOnAddresses() && q.colo == "" {
 		return p.base() == q.base()
 	}
-	if p.colo == q.colo || p.uplink != "" && q.uplink != "" && p.checkName() == q.checkName() {
+	if p.colo == q.colo || p.uplink != "" && q.uplink != "" && p.events[0].check == q.events[0].check {
 		return true
 	}
 	return slices.ContainsFunc(p.upstreams, func(name string) bool { return slices.Contains(q.upstreams, name) })
-}
-
-// checkName returns the name of the check of a service.
-func (p *trouble) checkName() string {
-	name, _, _ := strings.Cut(strings.TrimPrefix(p.on, "service:"), " of ")
-	return name
 }
 
 // groupTroubles combines troubles that belong together into outages. The troubles must be sorted by start time, and the

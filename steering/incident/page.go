@@ -51,6 +51,8 @@ type pageLine struct {
 	Through string `json:"u,omitempty"`
 	Label   string `json:"a,omitempty"`
 	Heard   int    `json:"h,omitempty"`
+	Signs   Signs  `json:"z,omitempty"`
+	Server  string `json:"j,omitempty"`
 
 	Shift *shift.Shift `json:"e,omitempty"`
 }
@@ -105,6 +107,8 @@ func newPageLine(r Report) pageLine {
 		Through: clean(r.Through, maxBy),
 		Label:   clean(r.Label, maxName),
 		Heard:   r.Heard,
+		Signs:   r.Signs,
+		Server:  clean(r.Server, maxName),
 		Shift:   r.Shift,
 	}
 
@@ -183,6 +187,8 @@ func (l *pageLine) report(node string) (Report, bool) {
 		Heard:   l.Heard,
 		Family:  l.Family,
 		Reason:  l.Reason,
+		Signs:   l.Signs,
+		Server:  l.Server,
 		By:      l.By,
 		Issuer:  l.Issuer,
 		Number:  l.Number,
@@ -220,7 +226,8 @@ func (l *pageLine) report(node string) (Report, bool) {
 	namesFit := !slices.ContainsFunc(l.Names, func(name string) bool { return !plain(name, maxName) })
 	textsFit := l.On != "" && plain(l.On, maxOn) && plain(string(l.Kind), maxWord) && plain(l.To, maxWord) &&
 		plain(l.Family, maxWord) && plain(l.Reason, maxReason) && plain(l.By, maxBy) && plain(l.Issuer, maxBy) &&
-		plain(l.Colo, maxBy) && plain(l.Through, maxBy) && plain(l.Label, maxName) && len(l.Names) <= maxNames
+		plain(l.Colo, maxBy) && plain(l.Through, maxBy) && plain(l.Label, maxName) && len(l.Names) <= maxNames &&
+		plain(l.Server, maxName)
 	timesFit := r.At.After(earliest) && r.At.Before(latest) && (l.First == 0 || r.At.Sub(r.First).Abs() < year) &&
 		l.Took >= 0 && l.Took <= int64(maxTook/time.Millisecond) && l.TTL >= 0 && l.TTL <= int64(maxTTL/time.Second)
 	numbersFit := l.Share >= 0 && l.Share <= 10000 && l.Worst >= 0 && l.Worst <= 10000 && l.Total >= 0

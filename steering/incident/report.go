@@ -64,6 +64,8 @@ type Report struct {
 	Heard  int    // verdict, node: number of nodes heard, including the reporter; 0: no others exist, or not known
 	Family string // verdict on an uplink: "IPv4" or "IPv6" if only this family is affected
 	Reason string
+	Signs  Signs  // verdict: what Reason says, for decisions
+	Server string // verdict on a source: an address that has failed
 
 	// First has two meanings. For a down verdict, it is when the first probe failed. For an up verdict, it is since
 	// when the thing has been up, and it retracts all reports of trouble after that time.
@@ -94,6 +96,17 @@ type Report struct {
 	Shift  *shift.Shift // shifted
 }
 
+// Signs says how something fails. A report without Known is from an older release.
+type Signs uint8
+
+// The signs.
+const (
+	Known   Signs = 1 << iota
+	Silent        // the probes get no answer
+	Slow          // the pages arrive, but late
+	OneNode       // only one node finds that, so its own path may be at fault
+)
+
 // Demand has the shares of the recent steered answers that an incident changed, 0 to 1.
 type Demand struct {
 	Known bool    // answers were counted, and there were some
@@ -117,6 +130,8 @@ func compare(a, b Report) int {
 		strings.Compare(a.To, b.To),
 		strings.Compare(a.Family, b.Family),
 		strings.Compare(a.Reason, b.Reason),
+		cmp.Compare(a.Signs, b.Signs),
+		strings.Compare(a.Server, b.Server),
 		cmp.Compare(a.Number, b.Number),
 		a.First.Compare(b.First),
 		strings.Compare(a.By, b.By),

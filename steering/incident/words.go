@@ -69,15 +69,13 @@ func (o *outage) describeCause() Cause {
 	if colos, text := o.lostColos(); len(colos) > 1 { // a new name is announced
 		c = Cause{Kind: "colo", Name: colos[len(colos)-1], Words: text}
 	}
-	switch reason := last.reason(); {
+	switch reason := last.worstEvent().reasonAfterState(); {
 	case c.Kind == "upstream" && !last.isVerdictOn("hoster"):
 		if lossy := o.lossyUplinks(c.Name); len(lossy) > 0 {
 			c.Words += ": connections fail through " + joinNames(lossy)
 		} else if lost := o.uplinksAt(c.Name, down); len(lost) > 0 {
 			c.Words += ": " + joinNames(lost) + " went down"
 		}
-	case last.worstEvent().slow:
-		c.Words += ": " + strings.Replace(reason, "slow: ", "", 1)
 	case reason != "":
 		c.Words += ": " + reason
 	case slices.ContainsFunc(o.main, func(p *trouble) bool { return p.worstEvent().OneNode }):

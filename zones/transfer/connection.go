@@ -32,6 +32,23 @@ type Primary struct {
 	Channel *Channel // carries all requests; nil: they use UDP and TCP in plain text
 }
 
+// sentFrom names the source address of requests, for an error. A primary may refuse it, or have no route back to it. It
+// returns "" if the routes choose the address of a channel, or if the primary is on this host.
+func (p Primary) sentFrom() string {
+	if (p.Channel != nil && !p.From.IsValid()) || p.Addr.Addr().IsLoopback() {
+		return ""
+	}
+
+	conn, err := dialer("udp", p.From).Dial("udp", p.Addr.String()) // it sends nothing
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+
+	from := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+	return " (sent from " + from.String() + ")"
+}
+
 // dialer returns a dialer with this source address, if the host has it.
 func dialer(network string, from netip.Addr) *net.Dialer {
 	switch local := netip.AddrPortFrom(from, 0); {

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -63,7 +62,7 @@ type fetchResult struct {
 //	has a newer version                       fetched; if that fails, an error, and try the next
 func (f *fetch) run(ctx context.Context) fetchResult {
 	var result fetchResult
-	var errs []string
+	var errs []error
 	asked := inquiry{ask: f.querySOA, unasked: f.primaries, failed: f.failed, patience: f.limits.Answer}
 	for r := range asked.replies(ctx) {
 		p, said, err := r.from, r.said, r.err
@@ -77,7 +76,7 @@ func (f *fetch) run(ctx context.Context) fetchResult {
 			return fetchResult{err: ctx.Err()}
 		case err != nil:
 			result.failed = append(result.failed, p)
-			errs = append(errs, fmt.Sprintf("%s: %v", p.Addr, err))
+			errs = append(errs, fmt.Errorf("%s: %w%s", p.Addr, err, p.sentFrom()))
 		case zone != nil:
 			result.zone, result.answered, result.from, result.expire = zone, true, p, said.expire
 			result.failed = append(result.failed, asked.silent...)
@@ -92,18 +91,21 @@ func (f *fetch) run(ctx context.Context) fetchResult {
 
 	for _, p := range asked.silent {
 		result.failed = append(result.failed, p)
-		errs = append(errs, fmt.Sprintf("%s: still no answer", p.Addr))
+		errs = append(errs, fmt.Errorf("%s: still no answer%s", p.Addr, p.sentFrom()))
 	}
 	result.err = joinErrors(errs)
 	return result
 }
 
-// joinErrors combines the errors of several primaries into one error.
-func joinErrors(errs []string) error {
-	if len(errs) == 0 {
-		return nil
+// joinErrors combines the errors of several primaries into one line.
+func joinErrors(errs []error) (all error) {
+	for _, err := range errs {
+		if all != nil {
+			err = fmt.Errorf("%w; %w", all, err)
+		}
+		all = err
 	}
-	return errors.New(strings.Join(errs, "; "))
+	return all
 }
 
 // isNewer reports whether a primary has a newer version than the current one.

@@ -93,6 +93,14 @@ func (r *rcodeError) Error() string {
 	return fmt.Sprintf("it answers %s (%s)", rcodeName(r.rcode), r.extended)
 }
 
+// RcodeOf returns the error code with which a primary has answered, if that is the cause of an error.
+func RcodeOf(err error) (rcode int, ok bool) {
+	if r, is := errors.AsType[*rcodeError](err); is {
+		return r.rcode, true
+	}
+	return 0, false
+}
+
 // extendedError describes the option of RFC 8914. It quotes the text, which goes to logs and terminals.
 func extendedError(option []byte) string {
 	code := binary.BigEndian.Uint16(option)

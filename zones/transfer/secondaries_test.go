@@ -1,9 +1,11 @@
 package transfer
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -304,6 +306,29 @@ func TestSlowPublicationDelaysTheNextLittle(t *testing.T) {
 		began := time.Now()
 		if <-published; time.Since(began) > longestPublishPause {
 			t.Errorf("paused for %v", time.Since(began))
+		}
+	})
+}
+
+func TestCopyIsSavedWhenThereIsSpaceAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.keep.full.Store(true)
+		w.put(smallZone(t, 7, ""))
+		w.start(example(t))
+		defer func() { w.stop() }()
+
+		time.Sleep(10 * time.Minute)
+		origin, err := w.Unsaved()
+		if origin.Bare() != "example.com" || !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("with a full disk: %q, %v", origin, err)
+		}
+
+		w.keep.full.Store(false)
+		time.Sleep(saveAgainAfter + time.Second)
+		_, err = w.Unsaved()
+		if _, missing := w.keep.Load(origin, nil); err != nil || missing != nil {
+			t.Errorf("with free space: %v, %v", err, missing)
 		}
 	})
 }

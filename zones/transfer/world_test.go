@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,6 +24,7 @@ import (
 type memoryKeeper struct {
 	mu   sync.Mutex
 	kept map[zones.Name]*zones.Zone
+	full atomic.Bool
 }
 
 func (k *memoryKeeper) Load(origin zones.Name, _ *steering.Network) (*zones.Zone, error) {
@@ -36,6 +39,9 @@ func (k *memoryKeeper) Load(origin zones.Name, _ *steering.Network) (*zones.Zone
 func (k *memoryKeeper) Save(z *zones.Zone) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if k.full.Load() {
+		return syscall.ENOSPC
+	}
 	k.kept[z.Origin()] = z
 	return nil
 }

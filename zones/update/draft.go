@@ -27,6 +27,8 @@ type draft struct {
 
 	zone    *merged // before the current update; nil: not needed yet
 	checked *merged // after the current update, if validate has accepted it
+
+	isStrict bool // the current update is refused if a record would be ignored
 }
 
 func newDraft(base *zones.Zone, stored *content) *draft {
@@ -103,6 +105,7 @@ func (d *draft) entries() []zoneEntry {
 // apply applies the update section, which Prescan has accepted (RFC 2136 3.4.2). The result says why the update was
 // refused, or names the first record that was ignored.
 func (d *draft) apply(r *Request) (result Result) {
+	d.isStrict = r.Strict || r.Order == Create
 	for _, change := range r.Changes {
 		do := d.add
 		switch {
@@ -115,7 +118,7 @@ func (d *draft) apply(r *Request) (result Result) {
 		switch one := do(change); {
 		case one.RCode != dns.RcodeSuccess:
 			return one
-		case one.Why != "" && (r.Strict || r.Order == Create):
+		case one.Why != "" && d.isStrict:
 			return d.refuseIgnored(change, one.Why)
 		case result.Why == "":
 			result = one
@@ -144,9 +147,9 @@ func (d *draft) add(r Record) Result {
 	isSame := func(have string) bool { return same(r.Type, have, r.RData) }
 	switch {
 	case r.Type == dns.TypeSOA && r.Owner != d.base.Origin():
-		return ignored(r, "only the apex has one")
+		return d.ignored(r, "only the apex has one")
 	case r.Type == dns.TypeSOA && !zones.Ahead(r.Serial(), d.base.Serial()+d.offset):
-		return ignored(r, "its serial is not above that of the zone")
+		return d.ignored(r, "its serial is not above that of the zone")
 	case slices.Contains(signerTypes, r.Type):
 		return refused("%s %s: such records are made when the zone is signed", r.Owner.Bare(), zones.TypeName(r.Type))
 	case file != nil && file.TTL == r.TTL && slices.ContainsFunc(d.rdata(r.Owner, r.Type), isSame):
@@ -156,9 +159,9 @@ func (d *draft) add(r Record) Result {
 	sets := d.sets(r.Owner)
 	if d.conflicts(r.Owner, r.Type) {
 		if r.Owner == d.base.Origin() {
-			return ignored(r, "a CNAME cannot be beside other records: at the top of a zone, use an ALIAS")
+			return d.ignored(r, "a CNAME cannot be beside other records: at the top of a zone, use an ALIAS")
 		}
-		return ignored(r, "a CNAME cannot be beside other records")
+		return d.ignored(r, "a CNAME cannot be beside other records")
 	}
 
 	if why := Hides(d.base, r.Owner, r.Type); why != "" {
@@ -183,9 +186,13 @@ func (d *draft) add(r Record) Result {
 // signerTypes are the types that a signer makes.
 var signerTypes = []uint16{dns.TypeRRSIG, dns.TypeNSEC, dns.TypeNSEC3, dns.TypeNSEC3PARAM, dns.TypeZONEMD}
 
-// ignored returns the result for a record that is ignored.
-func ignored(r Record, why string) Result {
-	return Result{Why: fmt.Sprintf("ignored %s %s: %s", r.Owner.Bare(), zones.TypeName(r.Type), why)}
+// ignored returns the result for a record that is ignored, or for which a strict update is refused.
+func (d *draft) ignored(r Record, why string) Result {
+	why = fmt.Sprintf("%s %s: %s", r.Owner.Bare(), zones.TypeName(r.Type), why)
+	if d.isStrict {
+		return Result{Why: why}
+	}
+	return Result{Why: "ignored " + why}
 }
 
 // refuseIgnored returns the refusal for a strict update that contains r. A normal update would ignore r (RFC 2136), and
@@ -194,7 +201,7 @@ func (d *draft) refuseIgnored(r Record, why string) Result {
 	if d.file(r.Owner, r.Type) != nil && r.Type != dns.TypeCNAME {
 		return refused("the zone file has the %s records of %s", zones.TypeName(r.Type), r.Owner.Bare())
 	}
-	return refused("%s", strings.TrimPrefix(why, "ignored "))
+	return refused("%s", why)
 }
 
 // conflicts reports whether a record of this type would put a CNAME beside other records of a name.
@@ -237,7 +244,7 @@ func (d *draft) remove(r Record) Result {
 
 			if apex && (s.Type == dns.TypeSOA || s.Type == dns.TypeNS && (r.Class == dns.ClassANY || s.Len() == 1)) {
 				if r.Type != dns.TypeANY {
-					return ignored(r, "every zone needs this record")
+					return d.ignored(r, "every zone needs this record")
 				}
 				continue
 			}

@@ -251,7 +251,7 @@ func (c *Client) Do(method, path string, body, into any) error {
 		}
 		switch response.StatusCode {
 		case http.StatusConflict, http.StatusForbidden, http.StatusNotFound, http.StatusServiceUnavailable:
-			return &api.Refusal{Reason: f.Error}
+			return &api.Refusal{Reason: f.Error, NotFound: response.StatusCode == http.StatusNotFound}
 		}
 		return &BadRequest{f.Error}
 	}

@@ -62,7 +62,9 @@ func (c *Client) ExplainQuery(query url.Values) (*dnsserver.Explanation, error) 
 // request.
 func (c *Client) WhatIf(query url.Values) (*dnsserver.Forecast, error) {
 	var f dnsserver.Forecast
-	return &f, c.Do("GET", "/v1/whatif?"+query.Encode(), nil, &f)
+	err := c.Do("GET", "/v1/whatif?"+query.Encode(), nil, &f)
+	convertForecast(&f)
+	return &f, err
 }
 
 // WeakPoints returns the single failures that would hurt.
@@ -112,7 +114,8 @@ func (c *Client) NotifyDrill(result string) (t api.NotifyTest, err error) {
 
 // Reload reloads zones and client map.
 func (c *Client) Reload(r api.ReloadRequest) (result api.ReloadResult, err error) {
-	return result, c.Do("POST", reloadPath, r, &result)
+	err = c.Do("POST", reloadPath, r, &result)
+	return convertReload(result), err
 }
 
 // Keys returns the state of the gossip keys.

@@ -4,12 +4,35 @@ import (
 	"strings"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/dnsserver"
 	"leeward/internal/trouble"
 )
 
 // Nodes of older releases say some things only in English. This file turns those texts into the fields of today, so
 // that
 // no command reads them. The texts here are those that were released, and must not follow a change of wording.
+
+// convertForecast completes the forecast of an older node.
+func convertForecast(f *dnsserver.Forecast) {
+	plain := strings.NewReplacer("(failing open)", "(down)").Replace
+	for _, change := range f.Changes {
+		for at, m := range change.Moves {
+			if m.FromText == "" {
+				change.Moves[at].FromText, change.Moves[at].ToText = plain(m.From), plain(m.To)
+			}
+		}
+	}
+}
+
+// convertReload words the result for people. All releases send these words, because programs may depend on them.
+func convertReload(r api.ReloadResult) api.ReloadResult {
+	plain := strings.NewReplacer(
+		"taken up, but for what needs a restart: ", "applied, except what needs a restart: ",
+		"taken up", "applied",
+	)
+	r.ConfigText = plain.Replace(r.Config)
+	return r
+}
 
 // convertStatus completes the status of an older node.
 func convertStatus(s api.Status) api.Status {

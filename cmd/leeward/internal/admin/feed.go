@@ -220,7 +220,8 @@ func (f *Feed) serve(w http.ResponseWriter, r *http.Request, who Caller) {
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Retry-After", "5")
 		w.WriteHeader(http.StatusServiceUnavailable)
-		_ = json.NewEncoder(w).Encode(failure{"too many event streams, or the server is stopping: try again in a moment"})
+		const reason = "too many event streams, or the server is stopping: try again in a moment"
+		_ = json.NewEncoder(w).Encode(failure{Error: reason})
 		return
 	}
 	defer f.leave(reader)

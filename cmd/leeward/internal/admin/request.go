@@ -156,22 +156,25 @@ func Read(r *http.Request, into any) error {
 // failure is the body of an error response.
 type failure struct {
 	Error string `json:"error"` // what is wrong, and what to do
+
+	Reason string `json:"reason,omitempty"` // only what is wrong, if the request would succeed with force
 }
 
 // Reply writes a value, or an error: 409 for a refusal, 503 for one that may pass, 400 for any other.
 func Reply(w http.ResponseWriter, value any, err error) {
-	if err != nil {
-		status := http.StatusBadRequest
-		if r, refused := errors.AsType[*api.Refusal](err); refused && r.Later {
-			status = http.StatusServiceUnavailable
-			w.Header().Set("Retry-After", "1")
-		} else if refused {
-			status = http.StatusConflict
-		}
-		Fail(w, status, err.Error())
-		return
+	switch r, refused := errors.AsType[*api.Refusal](err); {
+	case err == nil:
+		write(w, http.StatusOK, value)
+	case !refused:
+		Fail(w, http.StatusBadRequest, err.Error())
+	case r.Later:
+		w.Header().Set("Retry-After", "1")
+		Fail(w, http.StatusServiceUnavailable, err.Error())
+	case r.MayForce:
+		write(w, http.StatusConflict, failure{Error: err.Error(), Reason: r.Reason})
+	default:
+		Fail(w, http.StatusConflict, err.Error())
 	}
-	write(w, http.StatusOK, value)
 }
 
 func write(w http.ResponseWriter, status int, value any) {
@@ -181,7 +184,9 @@ func write(w http.ResponseWriter, status int, value any) {
 }
 
 // Fail writes an error.
-func Fail(w http.ResponseWriter, status int, reason string) { write(w, status, failure{reason}) }
+func Fail(w http.ResponseWriter, status int, reason string) {
+	write(w, status, failure{Error: reason})
+}
 
 // lateReply is a reply that may take long to begin. The time limit for sending it starts when the reply begins.
 type lateReply struct{ http.ResponseWriter }

@@ -8,9 +8,17 @@ import "context"
 type Refusal struct {
 	Reason string
 	Later  bool // the same request may succeed later, or on another node
+
+	NotFound bool // the node does not have the path of the request
+	MayForce bool // the same request succeeds with force
 }
 
-func (r *Refusal) Error() string { return r.Reason }
+func (r *Refusal) Error() string {
+	if r.MayForce {
+		return r.Reason + "; to drain it anyway, use --force"
+	}
+	return r.Reason
+}
 
 // ErrStarting means that the node refuses changes, because it does not answer queries yet.
 var ErrStarting = &Refusal{Reason: "the node is still starting: try again in a moment"}

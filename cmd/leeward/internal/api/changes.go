@@ -27,6 +27,9 @@ type DrainRequest struct {
 // pass on no other field. Such a drain is not notified, because the drill sends its own message.
 const DrillReason = "a test by leeward drill"
 
+// IsDrill reports whether a drain with this reason is that of a drill.
+func IsDrill(reason string) bool { return reason == DrillReason }
+
 // LongestDrill limits the duration of a drain with DrillReason.
 const LongestDrill = 15 * time.Minute
 
@@ -84,6 +87,8 @@ type ReloadResult struct {
 	Error  string       `json:"error" text:"lines"` // in the configuration
 
 	Warnings []Finding `json:"warnings,omitempty"` // about a configuration that was not reloaded, and private zones
+
+	ConfigText string `json:"-"` // Config in plainer words; the client sets it
 }
 
 // OK reports whether the latest content of all files is in service.

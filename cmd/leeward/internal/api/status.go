@@ -278,6 +278,9 @@ type Zone struct {
 	Waiting *WaitingEdit `json:"waiting"` // null: the newest version is in service
 	Dynamic int          `json:"dynamic"` // number of dynamic records, which are not in records unless the source is api
 	Hidden  int          `json:"hidden"`  // number of dynamic records that are not served, because the file has other records there, or they are errors
+
+	Gone   bool `json:"-"` // the error is that the file is missing
+	Denied bool `json:"-"` // the error is that the server may not read the file
 }
 
 // Rank orders zones: first those with errors, then those with warnings, then the rest.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/cluster/consensus"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/lint"
@@ -152,6 +153,8 @@ type Dynamic struct {
 	Voters   []Voter `json:"voters"`   // nodes in cluster.voters; without a cluster, this node
 
 	Members []string `json:"members"` // nodes that have the dynamic records
+
+	Fault consensus.Fault `json:"-"` // the kind of Problem
 }
 
 // RecoverRequest is the body of POST /v1/recover.
@@ -171,6 +174,8 @@ type Voter struct {
 	Name    string     `json:"name"`
 	Heard   *time.Time `json:"heard"`   // last answer to this node; null: none since this node started
 	Problem string     `json:"problem"` // why it does not help to store updates; "": it does
+
+	Fault consensus.Fault `json:"-"` // the kind of Problem
 }
 
 // CreatedZone is a new zone without a file.

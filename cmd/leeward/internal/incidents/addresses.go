@@ -245,6 +245,7 @@ func (s *Snapshot) failureReport(on string, one *failure, all []*failure, member
 		To:     one.Measured.String(),
 		At:     one.seen,
 		Reason: one.Reason,
+		Signs:  signsOf(&one.Verdict),
 	}}
 	if one.Measured == steering.Down {
 		c.report.First = firstFailure(&one.Verdict, members, one.seen)
@@ -271,7 +272,7 @@ func (s *Snapshot) failureReport(on string, one *failure, all []*failure, member
 		if strings.HasPrefix(on, incident.ManyAddresses) {
 			r.Reason = sumUp(all)
 		} else if strings.HasPrefix(on, "source:") {
-			r.Reason = one.Label() + ": " + r.Reason
+			r.Reason, r.Server = one.Label()+": "+r.Reason, one.Label()
 		}
 	}
 	if h := s.View.Verdicts.Hoster(one.hoster); strings.HasPrefix(on, "hoster:") {

@@ -40,7 +40,7 @@ func (s *Snapshot) verdicts(members []cluster.Member) (list []candidate) {
 		c := candidate{report: incident.Report{Kind: incident.Verdict, On: on, To: to, At: s.At}}
 		if to != steering.Up.String() && verdict != nil {
 			c.report.Reason, c.report.Family, c.turning = verdict.Reason, onlyFamily(verdict), verdict.Turning
-			c.certain = isCertain(verdict)
+			c.certain, c.report.Signs = isCertain(verdict), signsOf(verdict)
 			if to == steering.Down.String() {
 				c.report.First = firstFailure(verdict, members, s.At)
 			}
@@ -82,6 +82,21 @@ func (s *Snapshot) verdicts(members []cluster.Member) (list []candidate) {
 		}
 	}
 	return list
+}
+
+// signsOf returns how a verdict fails.
+func signsOf(v *steering.Verdict) incident.Signs {
+	signs := incident.Known
+	if v.Silent() {
+		signs |= incident.Silent
+	}
+	if v.Slow() {
+		signs |= incident.Slow
+	}
+	if v.SeenByOneNode() {
+		signs |= incident.OneNode
+	}
+	return signs
 }
 
 // stillFails reports whether the newest probes support a bad verdict. Nodes probe in turn, so a failure is over when

@@ -470,7 +470,7 @@ func memberRank(m api.Member, s api.Status) int {
 	switch {
 	case m.State == "dead", m.State == "suspect":
 		return 0
-	case m.State == "alive" && viewOf(m, s) != "the same":
+	case m.State == "alive" && (m.NetworkDigest != s.NetworkDigest || m.VerdictDigest != s.VerdictDigest):
 		return 1
 	case m.State == "alive":
 		return 2

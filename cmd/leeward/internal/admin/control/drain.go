@@ -82,7 +82,7 @@ func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, 
 		}
 	} else if !r.Force {
 		if why := cmp.Or(c.warnIfLast(o), c.warnIfSentBack(place)); why != "" {
-			return api.Override{}, &api.Refusal{Reason: fmt.Sprintf("with %s drained, %s; to drain it anyway, use --force", place, why)}
+			return api.Override{}, &api.Refusal{Reason: fmt.Sprintf("with %s drained, %s", place, why), MayForce: true}
 		}
 	}
 	if o.Stage != steering.Planned && o.Share == 0 && o.Over > 0 {
@@ -132,7 +132,7 @@ func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, 
 
 // drillObstacle says why the drain of a drill must not begin; "": it may, or it is another drain.
 func (c *Control) drillObstacle(o steering.Override) string {
-	if o.Reason != api.DrillReason {
+	if !api.IsDrill(o.Reason) {
 		return ""
 	}
 

@@ -292,9 +292,9 @@ func zoneProblems(f *api.Findings, zones []api.Zone) {
 		case z.Loaded.IsZero():
 			f.Add(trouble.ZoneNotServed, name, "NOT SERVED (SERVFAIL): %s", z.Error).Do("%s", repairFile(z))
 		case z.Held:
-			f.Add(trouble.ZoneHeld, name, "%s", strings.TrimPrefix(z.Error, "zone ")).
+			f.Add(trouble.ZoneHeld, name, "%s", z.Error).
 				Do("see what it would change: leeward zone diff %s", name)
-		case strings.Contains(z.Error, " is gone"): // the error says what to do
+		case z.Gone: // the error says what to do
 			f.Add(trouble.ZoneFileRefused, name,
 				"serial %d of %s is still served: %s", z.Serial, util.Clock(z.Loaded, time.Now()), z.Error)
 		default:
@@ -307,7 +307,7 @@ func zoneProblems(f *api.Findings, zones []api.Zone) {
 
 // repairFile says what to do about a zone file with an error.
 func repairFile(z api.Zone) string {
-	if strings.Contains(z.Error, "permission denied") {
+	if z.Denied {
 		return fmt.Sprintf("let the server's user read it: chmod a+r %s", z.File)
 	}
 	return "correct the zone file; no reload is needed"

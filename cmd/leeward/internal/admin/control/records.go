@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cluster"
+	"leeward/cluster/consensus"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/trouble"
 	"leeward/internal/util"
@@ -266,7 +267,7 @@ const joiningTime = 3 * time.Second
 func voterProblems(f *api.Findings, d *api.Dynamic, st api.Status, directory string) {
 	members, joining := st.Members, time.Since(st.Started) < joiningTime
 	var missing []string
-	living := 0
+	living, faults := 0, map[consensus.Fault]bool{}
 	for _, v := range d.Voters {
 		alive := slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == v.Name && m.State == string(cluster.Alive) })
 		if v.Problem == "" || joining && alive && v.Heard == nil {
@@ -277,6 +278,7 @@ func voterProblems(f *api.Findings, d *api.Dynamic, st api.Status, directory str
 			text += ", heard at " + util.Clock(*v.Heard, time.Now())
 		}
 		missing = append(missing, fmt.Sprintf("%s (%s)", text, v.Problem))
+		faults[v.Fault] = true
 		if alive {
 			living++
 		}
@@ -317,9 +319,9 @@ func voterProblems(f *api.Findings, d *api.Dynamic, st api.Status, directory str
 		found.Do("start the missing voting nodes; to take changes here without them: leeward recover")
 	case living < len(missing):
 		found.Do("start the missing voting nodes, or replace them in cluster.voters on all nodes")
-	case strings.Contains(strings.Join(missing, ""), "i/o timeout"):
+	case faults[consensus.TimesOut]:
 		found.Do("open the gossip port of the voting nodes for TCP")
-	case !strings.Contains(strings.Join(missing, ""), "another log"): // that problem says what to do
+	case !faults[consensus.OtherLog]: // that problem says what to do
 		found.Do("run the same release with the same cluster.voters on all nodes")
 	}
 }
@@ -333,19 +335,16 @@ func voterProblems(f *api.Findings, d *api.Dynamic, st api.Status, directory str
 //	damaged log                     remove it: the node gets it from the others, or begins a new one with the records that it serves
 //	any other                       none: the problem says it
 func repair(d *api.Dynamic, directory string) string {
-	is := func(texts ...string) bool {
-		return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(d.Problem, text) })
-	}
 	switch {
-	case is("no majority"):
+	case d.Fault == consensus.LacksMajority:
 		return "start all voting nodes; if most have lost their disks, run leeward recover on the one that has the log"
-	case strings.HasPrefix(d.Problem, "waiting") && len(d.Voters) == 1:
+	case d.Fault == consensus.LacksVoters && len(d.Voters) == 1:
 		return fmt.Sprintf("start %s, with the same cluster.voters, and open its gossip port for TCP", d.Voters[0].Name)
-	case strings.HasPrefix(d.Problem, "waiting"):
+	case d.Fault == consensus.LacksVoters:
 		return "start all voting nodes, with the same cluster.voters on all nodes; until all are installed, list only one"
-	case is("no space left", "permission denied", "read-only"):
+	case d.Fault == consensus.CannotWrite:
 		return fmt.Sprintf("make %s writable, with free space", directory)
-	case is("damaged", "invalid database", "checksum error", "log not found", "failed to load any existing snapshots"):
+	case d.Fault == consensus.Damaged:
 		return fmt.Sprintf("stop this node, remove %s, and start it again: no records are lost", filepath.Join(directory, "log"))
 	}
 	return ""

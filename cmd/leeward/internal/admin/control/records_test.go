@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/cluster/consensus"
 	"leeward/cmd/leeward/internal/api"
 )
 
@@ -16,6 +17,9 @@ func TestDynamicProblems(t *testing.T) {
 			v := api.Voter{Name: []string{"ns1", "ns2", "ns3"}[i], Problem: problem}
 			if problem == "" || strings.HasPrefix(problem, "its list") {
 				v.Heard = &heard
+			}
+			if strings.HasPrefix(problem, "it has another log") {
+				v.Fault = consensus.OtherLog
 			}
 			list = append(list, v)
 		}
@@ -43,20 +47,53 @@ func TestDynamicProblems(t *testing.T) {
 			"ns1 takes dynamic updates in place of the voting nodes; missing: ns2 (refused), ns3 (refused)",
 			"start the missing voting nodes, or replace them in cluster.voters on all nodes"},
 
-		{&api.Dynamic{Problem: "waiting for ns2", Voters: voters("", "refused", "")}, "dynamic updates to this node fail: waiting for ns2",
+		{&api.Dynamic{
+			Fault:   consensus.LacksVoters,
+			Problem: "waiting for ns2",
+			Voters:  voters("", "refused", ""),
+		},
+			"dynamic updates to this node fail: waiting for ns2",
 			"start all voting nodes, with the same cluster.voters on all nodes; until all are installed, list only one"},
-		{&api.Dynamic{Problem: "waiting for a leader: ns2 has the log, but no majority of the voting nodes is connected", Voters: voters("", "", "")},
+		{&api.Dynamic{
+			Fault:   consensus.LacksMajority,
+			Problem: "waiting for a leader: ns2 has the log, but no majority of the voting nodes is connected",
+			Voters:  voters("", "", ""),
+		},
 			"dynamic updates to this node fail: waiting for a leader: ns2 has the log, but no majority of the voting nodes is connected",
 			"start all voting nodes; if most have lost their disks, run leeward recover on the one that has the log"},
-		{&api.Dynamic{Problem: "waiting for ns1", Voters: voters("refused")},
+		{&api.Dynamic{
+			Fault:   consensus.LacksVoters,
+			Problem: "waiting for ns1",
+			Voters:  voters("refused"),
+		},
 			"dynamic updates to this node fail: waiting for ns1", "start ns1, with the same cluster.voters, and open its gossip port for TCP"},
-		{&api.Dynamic{Problem: "entry 7 is damaged", Voters: voters("", "", "")}, "dynamic updates to this node fail: entry 7 is damaged",
+		{&api.Dynamic{
+			Fault:   consensus.Damaged,
+			Problem: "entry 7 is damaged",
+			Voters:  voters("", "", ""),
+		},
+			"dynamic updates to this node fail: entry 7 is damaged",
 			"stop this node, remove /state/dynamic/log, and start it again: no records are lost"},
-		{&api.Dynamic{Problem: "invalid database", Voters: voters("")}, "dynamic updates to this node fail: invalid database",
+		{&api.Dynamic{
+			Fault:   consensus.Damaged,
+			Problem: "invalid database",
+			Voters:  voters(""),
+		},
+			"dynamic updates to this node fail: invalid database",
 			"stop this node, remove /state/dynamic/log, and start it again: no records are lost"},
-		{&api.Dynamic{Problem: "failed to load any existing snapshots", Voters: voters("")}, "dynamic updates to this node fail: failed to load any existing snapshots",
+		{&api.Dynamic{
+			Fault:   consensus.Damaged,
+			Problem: "failed to load any existing snapshots",
+			Voters:  voters(""),
+		},
+			"dynamic updates to this node fail: failed to load any existing snapshots",
 			"stop this node, remove /state/dynamic/log, and start it again: no records are lost"},
-		{&api.Dynamic{Problem: "write: no space left on device", Voters: voters("")}, "dynamic updates to this node fail: write: no space left on device",
+		{&api.Dynamic{
+			Fault:   consensus.CannotWrite,
+			Problem: "write: no space left on device",
+			Voters:  voters(""),
+		},
+			"dynamic updates to this node fail: write: no space left on device",
 			"make /state/dynamic writable, with free space"},
 		{&api.Dynamic{Problem: "another process uses the directory", Voters: voters("")}, "dynamic updates to this node fail: another process uses the directory", ""},
 	} {

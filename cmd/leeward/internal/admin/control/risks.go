@@ -38,6 +38,9 @@ func (c *Control) certificateProblems(f *api.Findings) {
 
 // stateProblems reports one risk for all parts of the state that cannot be saved. These must be among the findings.
 func (c *Control) stateProblems(f *api.Findings) {
+	if err := c.Zones.Store.Unsaved(); err != nil {
+		f.Add(trouble.Unsaved, trouble.ThisNode, "cannot save its zones, so a restart could lower a serial: %v", err)
+	}
 	if origin, err := c.Zones.Secondaries.Unsaved(); err != nil {
 		f.Add(trouble.Unsaved, trouble.ThisNode,
 			"cannot save its copy of zone %s, so a restart would lose the last edits: %v", origin.Bare(), err)

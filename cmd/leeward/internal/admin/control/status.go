@@ -302,6 +302,9 @@ func withLevels(list dnsserver.NameList, effects *effect.Report) api.NameList {
 	byName := map[zones.Name]*api.SteeredName{}
 	for i, health := range list.Names {
 		name := derive.Name(health.Name).Lower()
+		if known := effects.Known(health.Name); known != strings.TrimSuffix(health.Name, ".") {
+			health.KnownAs = known
+		}
 		shown.Names[i] = api.SteeredName{
 			NameHealth: health,
 			Level:      api.EffectOK,

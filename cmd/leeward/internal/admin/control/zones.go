@@ -47,7 +47,7 @@ func (z *Zones) List() []api.Zone {
 		}
 		shown := api.Zone{Source: "file", File: s.File, Serial: s.Serial, FileSerial: s.FileSerial, Records: s.Records, Steered: s.Steered,
 			Loaded: s.Loaded.UTC().Truncate(time.Second), Error: s.Error, Held: s.Held,
-			Warnings: warningTexts(s.Warnings)}
+			Gone: s.Gone, Denied: s.Denied, Warnings: warningTexts(s.Warnings)}
 		if s.Origin != "" {
 			shown.Origin = s.Origin.String()
 		}

@@ -79,9 +79,9 @@ func TestWatch(t *testing.T) {
 		for second, state := range row.states {
 			l := Look{Node: row.node, Canary: "canary", For: time.Minute, Members: members(state, 2, 0), Now: noon.Add(time.Duration(second+1) * time.Second),
 				Host: func() Host { return row.host }}
-			l.Withdrawn = []Period{{noon, noon.Add(5 * time.Second), "another reason"}}
+			l.Withdrawn = []Period{{noon, noon.Add(5 * time.Second), "another reason", false}}
 			if row.known {
-				l.Withdrawn = []Period{{noon, noon.Add(7 * time.Second), "canary is dead"}}
+				l.Withdrawn = []Period{{noon, noon.Add(7 * time.Second), "canary is dead", false}}
 			}
 			bad, still := w.Next(l)
 			if bad != nil {

@@ -84,9 +84,6 @@ func (g *Gate) Join(node *cluster.Node, tap func(dnsserver.Tap) (end func()), cr
 	g.tried = triedAnswers{tap: tap, versions: NewVersions(g.log)}
 }
 
-// crashedHere is why edits are withdrawn on a node that crashes again and again. Other nodes may serve them.
-const crashedHere = "this node has crashed"
-
 // Rules returns which edits this node serves now.
 //
 //	cause                                     edits
@@ -99,7 +96,12 @@ const crashedHere = "this node has crashed"
 func (g *Gate) Rules(p Policy) Rules {
 	r := g.rulesWith(p, g.cluster.Notes(cluster.TopicRollout))
 	if g.crashes.Persists() {
-		r.Withdrawn = append(r.Withdrawn, Period{g.crashes.Since.Add(-crash.WellAfter), g.crashes.Until, crashedHere})
+		r.Withdrawn = append(r.Withdrawn, Period{
+			From:    g.crashes.Since.Add(-crash.WellAfter),
+			To:      g.crashes.Until,
+			Reason:  "this node has crashed",
+			Crashed: true,
+		})
 	}
 	if frozen := g.canary.Load().frozen; !frozen.IsZero() {
 		r.Now = frozen
@@ -336,7 +338,7 @@ func (g *Gate) newestTried(e Edits, now time.Time) (newest time.Time) {
 		if !at.After(start) || at.After(now) || !at.After(accepted) || !at.After(newest) {
 			return
 		}
-		if p := rules.Withdrawal(at); p == nil || p.Reason == crashedHere { // the other nodes would still serve it
+		if p := rules.Withdrawal(at); p == nil || p.Crashed { // the other nodes would still serve it
 			newest = at
 		}
 	}
@@ -371,17 +373,18 @@ func (g *Gate) prolongWithdrawals(now time.Time) {
 
 // Problems reports edits of zones that are not served, a canary that is away, and repeated crashes.
 func (g *Gate) Problems(f *api.Findings, e Edits) {
-	var waiting []string
+	var waiting, suspects []string
 	withdrawn := map[string][]string{} // zones, by reason
 	for _, p := range e.Zones.Pending {
-		if zone := p.Newest.Origin().Bare(); p.Fate == Waiting {
+		switch zone := p.Newest.Origin().Bare(); {
+		case p.Fate == Waiting:
 			waiting = append(waiting, fmt.Sprintf("%s at %s", zone, util.Clock(p.Until, time.Now())))
-		} else {
+		case p.Crashed:
+			suspects = append(suspects, zone)
+		default:
 			withdrawn[p.Reason] = append(withdrawn[p.Reason], zone)
 		}
 	}
-	suspects := withdrawn[crashedHere]
-	delete(withdrawn, crashedHere)
 
 	for _, reason := range slices.Sorted(maps.Keys(withdrawn)) {
 		f.Add(trouble.EditWithdrawn, trouble.ThisNode,

@@ -30,6 +30,7 @@ type Rules struct {
 type Period struct {
 	From, To time.Time
 	Reason   string
+	Crashed  bool // this node has crashed again and again; other nodes may serve the edits
 }
 
 // Has reports whether a time is in the period.
@@ -76,11 +77,12 @@ func (r Rules) Withdrawal(edited time.Time) *Period {
 
 // Choice says which version of a zone to serve.
 type Choice struct {
-	Older  int       // number of edits that are not served: the last ones
-	Fate   Fate      // of the newest edit
-	Until  time.Time // when the newest edit is served; zero: it was withdrawn, or is served
-	Reason string    // why the newest edit was withdrawn
-	Next   time.Time // when to choose again; zero: only after another edit
+	Older   int       // number of edits that are not served: the last ones
+	Fate    Fate      // of the newest edit
+	Until   time.Time // when the newest edit is served; zero: it was withdrawn, or is served
+	Reason  string    // why the newest edit was withdrawn
+	Crashed bool      // as in Period
+	Next    time.Time // when to choose again; zero: only after another edit
 }
 
 // decide returns the choice for a single edit.
@@ -91,7 +93,8 @@ func (r Rules) decide(edited, accepted time.Time) Choice {
 		c.Until = edited.Add(r.Wait)
 		c.Next = c.Until
 	case Withdrawn:
-		c.Reason = r.Withdrawal(edited).Reason
+		p := r.Withdrawal(edited)
+		c.Reason, c.Crashed = p.Reason, p.Crashed
 	}
 	return c
 }
@@ -120,6 +123,7 @@ func (r Rules) Choose(edits []*zones.Change, accepted time.Time) (c Choice) {
 		if c.Older == 0 {
 			newest := r.decide(edits[i].At, accepted)
 			c.Fate, c.Until, c.Reason = newest.Fate, newest.Until, newest.Reason
+			c.Crashed = newest.Crashed
 		}
 		c.Older++
 	}
@@ -180,7 +184,8 @@ func WithdrawnBy(notes []cluster.Note) (list []Period) {
 		from, err1 := strconv.ParseInt(words[0], 10, 64)
 		to, err2 := strconv.ParseInt(words[1], 10, 64)
 		if err1 == nil && err2 == nil {
-			list = append(list, Period{time.UnixMilli(from).UTC(), time.UnixMilli(to).UTC(), words[2]})
+			p := Period{From: time.UnixMilli(from).UTC(), To: time.UnixMilli(to).UTC(), Reason: words[2]}
+			list = append(list, p)
 		}
 	}
 	return list
@@ -199,7 +204,7 @@ func Expiring(notes []cluster.Note, now time.Time) (list []cluster.Note) {
 // lastEdits returns the period of the edits that the canary was trying at a time.
 func lastEdits(at time.Time, tried time.Duration, reason string) *Period {
 	at = at.Truncate(time.Millisecond).Add(time.Millisecond)
-	return &Period{at.Add(-tried - clockSlack), at, reason}
+	return &Period{From: at.Add(-tried - clockSlack), To: at, Reason: reason}
 }
 
 // Accepted is the order of an operator to serve the edits of a zone that were made until then, even if they would wait or were

@@ -54,7 +54,7 @@ func isHarmlessDrill(i api.Incident, sent history) bool {
 	}
 
 	isOther := func(e api.IncidentEvent) bool {
-		isOtherDrain := e.To == incident.Drained && e.Reason != api.DrillReason
+		isOtherDrain := e.To == incident.Drained && !api.IsDrill(e.Reason)
 		return isOtherDrain || e.Kind == string(incident.Verdict)
 	}
 	if slices.ContainsFunc(i.Events, isOther) {

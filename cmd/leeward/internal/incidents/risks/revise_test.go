@@ -104,3 +104,17 @@ func TestAnyRiskFitsItsNote(t *testing.T) {
 		t.Errorf("%+v, want %+v", got, r)
 	}
 }
+
+// Release 0.6.0 reads a note with header alone. It must not send what it warns of by itself, too.
+func TestRelease6SeesOnlyRisksWithItsWait(t *testing.T) {
+	seen := map[trouble.Kind]bool{trouble.State: true, trouble.SiteLost: true, trouble.Certificate: false}
+	for kind, want := range seen {
+		r := Risk{ID: kind.ID("a"), Since: now, Times: 1}
+		note := r.note(now)
+
+		_, err := fmt.Sscanf(string(note.Value), header, new(int64), new(int64), new(int), new(bool))
+		if _, isRead := riskIn(note); !isRead || (err == nil) != want {
+			t.Errorf("%s: read today: %t; by release 0.6.0: %v", kind, isRead, err)
+		}
+	}
+}

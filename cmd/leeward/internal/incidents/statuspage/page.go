@@ -74,6 +74,8 @@ type page struct {
 	Colos     []coloState      `json:"colos"`
 	Incidents []publicIncident `json:"incidents"` // newest first
 	Planned   []publicIncident `json:"planned"`   // maintenance that has not begun, the next first
+
+	isTotalOutage bool // the summary says so
 }
 
 type coloState struct {
@@ -172,7 +174,7 @@ func (o *Options) planned() []publicIncident {
 		}
 
 		p := o.public(i, nil)
-		p.State, p.Title = "planned", strings.Replace(p.Title, "Maintenance", "Planned maintenance", 1)
+		p.State, p.Title = "planned", "Planned maintenance: "+o.describeDrained(string(target))
 		p.End = util.TimeOrNil(toSecond(plan.Until))
 		list = append(list, p)
 	}
@@ -214,7 +216,7 @@ func (p *page) summarize(unreachable bool) {
 		p.State = maintenance
 	}
 	if unreachable {
-		p.Summary = totalOutage
+		p.Summary, p.isTotalOutage = "All locations are down. ", true
 	}
 	p.Summary += worst.Title + "."
 	if open == 2 {
@@ -254,7 +256,7 @@ func (p *page) beginWithEffect(level string) {
 	p.Level = cmp.Or(level, api.EffectOK)
 	switch {
 	case slices.ContainsFunc(p.Services, func(s publicService) bool { return s.State == down }):
-	case strings.HasPrefix(p.Summary, totalOutage):
+	case p.isTotalOutage:
 	case level == api.EffectDown && p.State == well:
 		p.State, p.Summary = disturbed, "Some of our services are down."
 	case level == api.EffectDown:
@@ -264,8 +266,6 @@ func (p *page) beginWithEffect(level string) {
 		p.Summary = "Our services are available. " + p.Summary
 	}
 }
-
-const totalOutage = "All locations are down. "
 
 // allUnreachable reports whether there are several colos and all are unreachable.
 func allUnreachable(colos []string, states map[string]state) bool {
@@ -390,6 +390,9 @@ const serviceDays = 90
 func (s Service) public() publicService {
 	states := map[string]state{"well": well, "degraded": disturbed, "down": down, "drained": maintenance}
 	p := publicService{Name: s.Title, State: worseOf(noData, states[s.History.State]), Uptime: s.History.History.Uptime}
+	if s.Level == api.EffectDown { // the history measures only the servers, and not whether the name resolves
+		p.State = down
+	}
 	if p.Label = p.State.Label(); p.State == disturbed && s.Level == api.EffectMoved {
 		p.Label = "available" // visitors would read "moved" as a new address
 	}

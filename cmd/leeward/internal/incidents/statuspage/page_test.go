@@ -375,6 +375,18 @@ func TestWordForService(t *testing.T) {
 	}
 }
 
+// The history knows only the servers, which work.
+func TestServiceThatDoesNotResolveIsDown(t *testing.T) {
+	o, well := options(), api.NameHistory{State: "well"}
+	o.Services = []Service{
+		{Title: "Shop", Level: api.EffectDown, History: well},
+		{Title: "Blog", Level: api.EffectOK, History: well},
+	}
+	if p := newPage(o, incident.Fold(nil)); p.Summary != "Shop is down." || p.Services[0].State != down {
+		t.Errorf("%q, with the state %s", p.Summary, p.Services[0].State)
+	}
+}
+
 func TestBars(t *testing.T) {
 	o := options()
 	days := []api.Bucket{{Well: 86395, Down: 5}, {Well: 9, Degraded: 3900}, {}, {Well: 86400}}

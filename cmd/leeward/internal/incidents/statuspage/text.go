@@ -62,7 +62,10 @@ func (o *Options) title(i *incident.Incident) string {
 		if len(i.Colos) > 1 {
 			return "More than one of our locations " + verb(i)
 		}
-		return capitalize(o.colo(i.Cause.Name)) + " " + verb(i)
+		if o.Named && i.Cause.Name != "" {
+			return i.Cause.Name + " " + verb(i)
+		}
+		return "One of our locations " + verb(i)
 	case "uplink":
 		colo, upstreams, _ := strings.Cut(i.Cause.Name, "/")
 		title := "A network connection in " + o.colo(colo)
@@ -239,12 +242,5 @@ func percent(share float64, upTo bool) string {
 	}
 }
 
-// capitalize makes the first letter of a sentence a capital, unless the sentence begins with the name of a colo.
-func capitalize(words string) string {
-	for _, beginning := range []string{"upstream provider ", "the server ", "one of "} {
-		if strings.HasPrefix(words, beginning) {
-			return strings.ToUpper(words[:1]) + words[1:]
-		}
-	}
-	return words
-}
+// capitalize makes the first letter a capital. The words must not begin with a name.
+func capitalize(words string) string { return strings.ToUpper(words[:1]) + words[1:] }

@@ -103,6 +103,10 @@ func (r *Recorder) SteeredName(n zones.Name, sees func(origin zones.Name) bool) 
 		State: now.String(), Level: level, Health: view.HealthOf(g.sets),
 		PolicyWords: effect.PolicyWords(view, g.targets[0].reach)}
 
+	if known := effect.KnownIn(view, shown.Name); known != n.Bare() {
+		shown.Health.KnownAs = known
+	}
+
 	roles, serving := map[*steering.Reach][]string{}, map[*steering.Reach][]bool{}
 	for _, set := range g.sets {
 		roles[set.Reach()], serving[set.Reach()] = effect.Roles(set.Reach()), effect.InAnswers(view, set.Reach())

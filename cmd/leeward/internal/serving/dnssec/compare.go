@@ -32,6 +32,7 @@ const (
 
 // comparison asks other servers how they sign zones.
 type comparison struct {
+	self     thisNode
 	members  []cluster.Member // without this node
 	listen   []netip.AddrPort
 	notified []transfer.Target
@@ -48,7 +49,7 @@ type comparison struct {
 // compare describes zones, and asks all other members for their keys. While the key of a zone changes, it also asks its
 // secondaries. If a server lacks the next key, or gives its keys a long TTL, the next step is postponed.
 func (m *Monitor) compare(ctx context.Context, list []*zones.Zone) []api.SignedZoneMembers {
-	c := &comparison{listen: m.Listen(), served: m.Zones(), lookUp: m.LookUp,
+	c := &comparison{self: thisNode(m.Node), listen: m.Listen(), served: m.Zones(), lookUp: m.LookUp,
 		hosts: map[string]func() []netip.Addr{}, keyTTLs: map[zones.Name]time.Duration{}}
 	c.members = slices.DeleteFunc(m.Members(), func(o cluster.Member) bool { return o.Name == m.Node })
 	if m.Notified != nil {
@@ -151,14 +152,14 @@ func (c *comparison) askMember(ctx context.Context, member *cluster.Member, zone
 	defer cancel()
 	at := reachable(member, c.listen)
 	reply, err := c.ask(ctx, at, zone.Origin(), dns.TypeDNSKEY)
-	m := judge(member.Name, zone, reply, err)
+	m := c.self.judge(member.Name, zone, reply, err)
 
 	// A node that does not sign the zone serves DNSKEY records that are signed elsewhere, too.
 	if m.State == api.SigningSame && (changing || len(offlineSignatures(zone)) > 0) {
 		if soa, err := c.ask(ctx, at, zone.Origin(), dns.TypeSOA); err != nil {
-			m = judge(member.Name, zone, nil, err)
+			m = c.self.judge(member.Name, zone, nil, err)
 		} else if len(signerTags(soa)) == 0 {
-			m = unsignedMember(m)
+			m = c.self.unsignedMember(m)
 		} else if changing && signsWithIdleKey(soa, zone) {
 			m.State, m.Problem = api.SigningOther, "has not taken the last step"
 			m.Do = "see what is wrong on " + m.Name + ": leeward status"

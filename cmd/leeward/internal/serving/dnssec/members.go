@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -32,6 +31,9 @@ func reachable(m *cluster.Member, own []netip.AddrPort) []netip.AddrPort {
 	})
 }
 
+// thisNode is the name of this node. Texts about members have it, because other nodes show them, too.
+type thisNode string
+
 // judge compares the answer of a member with the keys that the zone has on this node.
 //
 //	the member                                state
@@ -41,11 +43,11 @@ func reachable(m *cluster.Member, own []netip.AddrPort) []netip.AddrPort {
 //	signs them with other keys                other
 //	has the same records                      same
 //	has any other records                     other
-func judge(name string, zone *zones.Zone, reply *dns.Msg, err error) api.SigningMember {
+func (self thisNode) judge(name string, zone *zones.Zone, reply *dns.Msg, err error) api.SigningMember {
 	m := api.SigningMember{Name: name, Tags: []uint16{}, State: api.SigningUnknown}
 	if err != nil {
 		m.Problem = "cannot be asked: " + failureText(err)
-		m.Do = fmt.Sprintf("make the DNS port of %s reachable from this node", name)
+		m.Do = fmt.Sprintf("make the DNS port of %s reachable from %s", name, self)
 		return m
 	}
 	var keys []string
@@ -59,23 +61,24 @@ func judge(name string, zone *zones.Zone, reply *dns.Msg, err error) api.Signing
 	case len(keys) == 0 && !hasSOA(reply, zone.Origin()):
 		m.State = api.SigningAbsent
 	case len(signerTags(reply)) == 0:
-		m = unsignedMember(m)
+		m = self.unsignedMember(m)
 	case !slices.Equal(signerTags(reply), keySignerTags(zone)):
-		m.State, m.Problem = api.SigningOther, "signs the zone with another key than this node"
+		m.State, m.Problem = api.SigningOther, "signs the zone with another key than "+string(self)
 		m.Do = "put the same zones.signing and secret file on all nodes, then run on each: leeward reload --config-too"
 	case slices.Equal(keys, ownKeys(zone)):
 		m.State = api.SigningSame
 	default:
-		m.State, m.Problem = api.SigningOther, "has other DNSKEY records than this node"
+		m.State, m.Problem = api.SigningOther, "has other DNSKEY records than "+string(self)
 		m.Do = "put the same zones.signing, keys and zone file on all nodes, then run on each: leeward reload --config-too"
 	}
 	return m
 }
 
 // unsignedMember returns a member with the state of one that does not sign the zone.
-func unsignedMember(m api.SigningMember) api.SigningMember {
+func (self thisNode) unsignedMember(m api.SigningMember) api.SigningMember {
 	m.State, m.Problem = api.SigningUnsigned, "does not sign the zone"
-	m.Do = fmt.Sprintf("give %s the same zones.signing and secret file as this node; first upgrade it if it runs an older release", m.Name)
+	m.Do = fmt.Sprintf("give %s the same zones.signing and secret file as %s; first upgrade it if it runs an older "+
+		"release", m.Name, self)
 	return m
 }
 
@@ -223,9 +226,8 @@ func (m *Monitor) Problems(to *api.Findings) {
 	}
 	m.reportFlaws(to)
 	for _, d := range *m.mismatches.Load() {
-		named := strings.NewReplacer("this node", m.Node) // other nodes show the text, too
 		to.Add(trouble.Keys, "dnssec", "%s: node %s %s: if the parent zone has a DS, resolvers reject answers",
-			d.zone.Bare(), d.member.Name, named.Replace(d.member.Problem)).Do("%s", named.Replace(d.member.Do))
+			d.zone.Bare(), d.member.Name, d.member.Problem).Do("%s", d.member.Do)
 	}
 	if !m.allCompared.Load() {
 		to.AllUntested(trouble.Keys)

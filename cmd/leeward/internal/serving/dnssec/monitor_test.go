@@ -150,7 +150,7 @@ func TestJudge(t *testing.T) {
 		{"same keys", answerFrom(here, query), nil, api.SigningSame},
 		{"other keys", answerFrom(other, query), nil, api.SigningOther},
 	} {
-		got := judge("ns2", here.Zone(example.Origin()), row.reply, row.err)
+		got := thisNode("ns1").judge("ns2", here.Zone(example.Origin()), row.reply, row.err)
 		fine := row.state == api.SigningSame || row.state == api.SigningAbsent
 		if got.State != row.state || (got.Problem == "") != fine || (got.Do == "") != fine {
 			t.Errorf("%s: %+v, want %s", row.name, got, row.state)

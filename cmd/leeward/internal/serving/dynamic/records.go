@@ -437,9 +437,9 @@ func (r *Records) Status() *api.Dynamic {
 	}
 	log := r.log.Status()
 	st := &api.Dynamic{Batches: r.served.Load().number, Majority: log.Majority, Leader: log.Leader, Problem: log.Problem, Voters: []api.Voter{},
-		Members: util.NotNil(slices.Sorted(maps.Keys(log.Members)))}
+		Members: util.NotNil(slices.Sorted(maps.Keys(log.Members))), Fault: log.Fault}
 	for _, v := range log.Voters {
-		shown := api.Voter{Name: v.Name, Problem: v.Problem,
+		shown := api.Voter{Name: v.Name, Problem: v.Problem, Fault: v.Fault,
 			Heard: util.TimeOrNil(v.Contact.UTC().Truncate(time.Second))}
 		if log.Majority && shown.Problem == "" && !log.Members[v.Name] {
 			shown.Problem = "it has no vote yet"

@@ -9,8 +9,9 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/miekg/dns"
 
 	"leeward/cluster"
 	"leeward/internal/release"
@@ -41,15 +42,14 @@ func (f *Follower) CopyOn(ctx context.Context, node string, origin zones.Name) (
 		}
 
 		theirs, err := f.fetch(ctx, m, origin)
-		if err == nil || strings.Contains(err.Error(), "it answers SERVFAIL") {
+		if rcode, _ := transfer.RcodeOf(err); err == nil || rcode == dns.RcodeServerFailure {
 			return theirs, nil
 		}
 		if steady = steady && m.State == cluster.Alive && (m.Ready || m.Delayed); time.Now().After(end) {
 			if slices.ContainsFunc(m.Zones.Lags, isMissing) {
 				return nil, nil
 			}
-			noStream := strings.Contains(err.Error(), "cannot open a stream")
-			if steady && noStream && release.Lacks(m.Version, release.Callbacks) {
+			if steady && errors.Is(err, cluster.ErrNoStream) && release.Lacks(m.Version, release.Callbacks) {
 				err = fmt.Errorf("%w: %w", ErrOneWay, err)
 			}
 			return nil, err
@@ -104,7 +104,7 @@ func OwnCopies(
 		from[0].Key = (&Follower{opts: o}).keys(release5Keys)[0]
 		list, err = transfer.Fetch(ctx, ListName(o.Node), from, quiet)
 	}
-	if err != nil && strings.Contains(err.Error(), "it answers ") {
+	if _, hasAnswered := transfer.RcodeOf(err); hasAnswered {
 		return nil, nil, ErrNoList
 	}
 	versions := parseList(list).versions

@@ -29,8 +29,6 @@ const (
 
 	answerTime = 3 * time.Second // for one resolver, with the repetition over TCP
 	udpSize    = 1232
-
-	noAnswer = "no answer within 3s" // the detail of a failure that may be just a lost packet
 )
 
 var types = [...]uint16{ipv4: dns.TypeA, ipv6: dns.TypeAAAA}
@@ -83,7 +81,7 @@ func (c *client) askOne(ctx context.Context, server netip.AddrPort, name zones.N
 	case timeout == nil || !timeout.Timeout():
 		return result{cause: NoResolver, detail: fmt.Sprintf("%s: %v", server, innermost(err))}
 	case c.responds(ctx, server): // so it is waiting for the servers of the name
-		return result{cause: Failed, detail: noAnswer}
+		return result{cause: Failed, detail: "no answer within 3s", silence: true}
 	default:
 		return result{cause: NoResolver, detail: fmt.Sprintf("%s does not answer", server)}
 	}

@@ -55,6 +55,7 @@ type result struct {
 	secure  bool
 	cause   Cause
 	detail  string
+	silence bool // the resolver has not answered in time, which may be just a lost packet
 }
 
 // Lookup is what a node knows about an outside name. It is a value, and its slices never change.
@@ -75,6 +76,7 @@ type Family struct {
 
 	Cause    Cause     // of the last question
 	Detail   string    // such as "SERVFAIL"
+	silence  bool      // as in result
 	Since    time.Time // of the first of the failures
 	failures int       // questions in a row that brought no addresses
 	strikes  int       // those of them that say something about the name
@@ -118,6 +120,7 @@ func (l Lookup) after(family int, r result, now time.Time) Lookup {
 		f.answered, f.Refused = true, r.refused
 	}
 	f.Cause, f.Detail, f.failures = r.cause, r.detail, f.failures+1
+	f.silence = r.silence
 	return l
 }
 
@@ -176,7 +179,7 @@ func (l *Lookup) Unresolved() bool {
 	case l.Pending():
 		return false
 	case f.Cause == Failed:
-		return f.strikes > 1 || f.Addrs == nil && f.Detail != noAnswer
+		return f.strikes > 1 || f.Addrs == nil && !f.silence
 	case f.Cause == NotPublic:
 		return f.Addrs != nil
 	default:

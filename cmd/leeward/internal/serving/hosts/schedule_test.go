@@ -82,7 +82,7 @@ func TestAwaitWaitsForFreshAddressesOfBothFamilies(t *testing.T) {
 
 // With return=manual, clients would stay at the next host because of one lost packet.
 func TestOneLostQuestionIsNoFailureOfTheHost(t *testing.T) {
-	lost := result{cause: Failed, detail: noAnswer}
+	lost := result{cause: Failed, detail: "no answer within 3s", silence: true}
 	l := Lookup{}.after(ipv6, result{cause: Empty}, time.Now()).after(ipv4, lost, time.Now())
 	if l.flaw() != steering.NoAddress|steering.NotAsked {
 		t.Errorf("after one: flaw %b", l.flaw())

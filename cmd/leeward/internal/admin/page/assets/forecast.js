@@ -1,7 +1,7 @@
 // The preview of a drain or an outage: what would change for clients.
 
 import { h } from './dom.js'
-import { clients, count, destination, isPart, measure, percent, shorten } from './format.js'
+import { clients, count, isPart, measure, percent, shorten } from './format.js'
 import { nameLinks } from './links.js'
 import { queryOf } from './route.js'
 import { below, notice, quiet } from './ui.js'
@@ -46,7 +46,7 @@ function changes(f, part) {
   const list = f.changes.map(c => ({ ...c, share: c.moves.reduce((sum, m) => sum + part * m[key], 0) }))
     .sort((a, b) => b.share - a.share)
   const share = m => (isPart(part * m[key]) ? `${percent(part * m[key])} ` : '')
-  const move = m => `${share(m)}${destination(m.from)} → ${destination(m.to)}${m.to_drained ? ' (drained)' : ''}`
+  const move = m => `${share(m)}${m.from_text} → ${m.to_text}${m.to_drained ? ' (drained)' : ''}`
   const most = clients(list[0].share, whole)
   return [
     h('p', null, h('b', null, `This would move ${list.length > 1 ? 'up to ' : ''}${most}:`)),

@@ -69,7 +69,4 @@ export const label = verdict => labels[verdict] ?? verdict
 // shownVerdict makes a state of its own of an up that no fresh vote supports, so that it is never green.
 export const shownVerdict = ({ verdict, stale }) => (stale && verdict === 'up' ? 'stale' : verdict)
 
-// destination returns where clients are sent, in plain words. The API keeps the released ones.
-export const destination = words => words.replace('(failing open)', '(down)')
-
 export const capital = text => text.charAt(0).toUpperCase() + text.slice(1)

@@ -4,7 +4,7 @@
 import { h, s, $ } from './dom.js'
 import { coloState } from './colos.js'
 import { cuts, hasMoved } from './cuts.js'
-import { clients, destination, measure, percent, label } from './format.js'
+import { clients, measure, percent, label } from './format.js'
 import { projector, lines, arc, parallel, spanningTree, spread, labeller } from './geometry.js'
 import { path } from './land.js'
 import { coloLink } from './links.js'
@@ -97,9 +97,9 @@ function flowLayer(canvas, flows, compare) {
     const from = canvas.point(flow.location)
     const width = Math.max(0.7, Math.sqrt(flow[key]) * canvas.width * 0.012)
     const moved = compare && isMoved(flow)
-    const earlier = moved ? `${destination(flow.before.words)} before, ` : ''
+    const earlier = moved ? `${flow.before.text} before, ` : ''
     const near = flow.cities && ` near ${flow.cities}`
-    const title = `${percent(flow[key])} of ${whole}${near}: ${earlier}${destination(flow.now.words)} now`
+    const title = `${percent(flow[key])} of ${whole}${near}: ${earlier}${flow.now.text} now`
     const arcs = (end, kind) => end.colos.filter(c => canvas.points.has(c))
       .flatMap(colo => lines(from, canvas.points.get(colo), canvas.width))
       .map(line => s('path', { class: `flow flow-${kind}`, d: arc(line, canvas.height),
@@ -215,8 +215,8 @@ function flowsInWords(flows, before, compare) {
         { head: 'Region', cell: f => f.cities || f.region },
         { head: `Share of ${whole}`, class: 'number', cell: f => percent(f[key]) },
         { head: 'Now', cell: f =>
-          h('span', { class: compare && isMoved(f) && 'warning' }, destination(f.now.words)) },
-        before && { head: 'Before', cell: f => f.before && destination(f.before.words) },
+          h('span', { class: compare && isMoved(f) && 'warning' }, f.now.text) },
+        before && { head: 'Before', cell: f => f.before?.text },
       ],
     }),
   ]

@@ -34,7 +34,7 @@ export function namePage({ item, query }) {
   const wasHit = i => i.names?.some(rrset => rrset.startsWith(`${name.name} `))
 
   return {
-    title: withoutDot(name.name),
+    title: name.health.known_as ?? withoutDot(name.name),
     badges: nameBadge(health),
     about: ['Zone ', link('zones', name.zone)],
     actions: tabs('span', [['1h', '1 hour'], ['24h', '24 hours'], ['30d', '30 days']], period.history?.first ? '' : span),

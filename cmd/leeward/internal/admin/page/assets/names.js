@@ -45,7 +45,7 @@ export function nameTable(names) {
     key: n => n.name,
     none: world.status.names.total ? 'No name found.' : noNames(),
     columns: [
-      { head: 'Name', cell: n => link('names', n.name) },
+      { head: 'Name', cell: n => link('names', n.name, n.known_as) },
       { head: 'State', class: 'plain', cell: nameBadge },
       { head: 'Targets', class: 'wide plain links', cell: targets },
       { head: `Last ${words}`, class: 'history plain', cell: n => series(n) && bar(history, series(n)) },

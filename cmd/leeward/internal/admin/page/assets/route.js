@@ -3,7 +3,7 @@
 
 import { dotted, h } from './dom.js'
 import { withoutDot } from './format.js'
-import { redraw } from './world.js'
+import { redraw, world } from './world.js'
 
 // queryOf encodes parameters, with the question mark. It leaves out empty ones, and repeats those that are lists.
 export function queryOf(parameters = {}) {
@@ -16,8 +16,11 @@ export function queryOf(parameters = {}) {
 export const href = (section, item = '', query = {}) =>
   `#/${section}${item && `/${encodeURIComponent(withoutDot(item))}`}${queryOf(query)}`
 
+// known returns a name as its owner knows it.
+const known = name => world.status.names.names.find(n => n.name === name)?.known_as ?? withoutDot(name)
+
 // link returns a link to an item: link('zones', 'example.com.').
-export const link = (section, item, text = withoutDot(item)) =>
+export const link = (section, item, text = (section === 'names' ? known : withoutDot)(item)) =>
   h('a', { class: section === 'names' && 'name', href: href(section, item) }, dotted(text))
 
 // route returns the parts of the present address.

@@ -44,11 +44,11 @@ const summarizeLoss = () => ({
 
 // findings returns the findings of some levels. A node that has no zones yet is new, and not unhealthy.
 const findings = (...wanted) => world.status.findings.filter(f =>
-  wanted.includes(f.level) && (world.scene.zones > 0 || !f.text.endsWith('no zone can be served')))
+  wanted.includes(f.explained_by ? 'explained' : f.level) && (world.scene.zones > 0 || f.code !== 'unready'))
 
 // firstSteps returns the most urgent advice.
 export const firstSteps = () =>
-  [...new Set([...findings('cause'), ...findings('users')].map(f => f.do).filter(Boolean))].slice(0, 5)
+  [...new Set([...findings('cause'), ...findings('users', 'explained')].map(f => f.do).filter(Boolean))].slice(0, 5)
 
 // otherFindings returns the findings that the banner leaves out, without the advice of firstSteps.
 export function otherFindings() {
@@ -89,17 +89,17 @@ function incidentLines() {
     more > 0 && h('a', { href: href('incidents', '', { state: 'open' }) }, count(more, 'more incident'))]
 }
 
-// briefLine is for one of several causes. It leaves out the names, which the first line has.
-const briefLine = i => [
-  linked(i.title.slice(i.title.indexOf(`: ${i.cause.name} `) + 1).trim()), '. ',
-  h('a', { class: 'more', href: href('incidents', i.id) }, 'Open the incident'),
-]
+// briefLine is for one of several causes.
+const briefLine = i => [linked(i.title), '. ',
+  h('a', { class: 'more', href: href('incidents', i.id) }, 'Open the incident')]
 
 // incidentLine does not call a drain an incident, nor repeat the cause or the reason that the first line has.
 function incidentLine(i) {
   const isPlanned = i.cause.kind === 'operator' && i.effect?.level === 'maintenance'
   const moved = movedClients(i)
-  const isSaid = world.status.effect.text.split(/[ (),]/).includes(i.cause.name)
+  const { effect, incidents } = world.status
+  const isSaid = incidents.length === 1 && ['moved', 'at-risk'].includes(effect.level) &&
+    i.effect?.level === effect.level
   const votes = { upstream: href('upstreams', i.cause.name), colo: href('colos'), uplink: href('colos'),
     address: href('checks'), host: href('checks'), service: href('checks') }[i.cause.kind]
   return [

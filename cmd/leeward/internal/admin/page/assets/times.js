@@ -15,20 +15,19 @@ export const when = at => time(at, ago(at, world.now))
 const day = 86_400_000
 
 // timed is like linked, for a sentence of the node that may have a time in UTC. It converts the first time, and none
-// after a colon, where a user's text can begin. Without a date, "until" lies ahead, and other times lie behind.
+// after a colon, where a user's text can begin. A time without a date is at most half a day away.
 export function timed(sentence) {
   const [own] = sentence.split(': ')
-  const found = /\b(since|until|of|at) (?:(\d{4}-\d\d-\d\d) )?(\d\d:\d\d(?::\d\d(?: UTC)?| UTC))/.exec(own)
+  const found = / (?:(\d{4}-\d\d-\d\d) )?(\d\d:\d\d(?::\d\d(?: UTC)?| UTC))/.exec(own)
   if (!found) return linked(sentence)
 
-  const [all, word, date, written] = found
+  const [all, date, written] = found
   const ofDay = written.replace(' UTC', '')
   let at = Date.parse(`${date ?? new Date(world.now).toISOString().slice(0, 10)}T${ofDay}Z`)
   if (Number.isNaN(at)) return linked(sentence)
-  if (!date && word === 'until' && at < world.now - 120_000) at += day
-  if (!date && word !== 'until' && at > world.now + 120_000) at -= day
+  if (!date) at += Math.round((world.now - at) / day) * day
 
   const text = ofDay.length > 5 ? clock(at) : clock(at).slice(0, -3)
-  return [linked(sentence.slice(0, found.index)), `${word} `, time(at, text),
+  return [linked(sentence.slice(0, found.index)), ' ', time(at, text),
     linked(sentence.slice(found.index + all.length))]
 }
