@@ -1,0 +1,18 @@
+package effect
+
+import "leeward/cmd/leeward/internal/api"
+
+// CountDown returns how many names are down. It omits those that clients do not find, because a risk reports them.
+func (r *Report) CountDown(withCustomers bool) (count int) {
+	if !withCustomers {
+		r = r.Own()
+	}
+
+	for _, g := range r.groups {
+		isOmitted := !withCustomers && g.state == brokenAlias && r.OfCustomer(g.Names[0])
+		if g.level == api.EffectDown && g.state != unresolved && !isOmitted {
+			count += len(g.Names)
+		}
+	}
+	return count
+}
