@@ -39,8 +39,8 @@ func (r *Recorder) absenceOf(node string) trouble.Trouble {
 	return gone
 }
 
-// isExplainedByRisk reports whether another risk that is not accepted explains one.
-func isExplainedByRisk(risk risks.Risk, open []risks.Risk) bool {
+// IsExplainedByRisk reports whether another risk that is not accepted explains one.
+func IsExplainedByRisk(risk risks.Risk, open []risks.Risk) bool {
 	return slices.ContainsFunc(open, func(cause risks.Risk) bool {
 		return !cause.Accepted && trouble.Explains(cause.Trouble(), risk.Trouble())
 	})

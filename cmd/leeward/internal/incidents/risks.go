@@ -26,7 +26,7 @@ func (r *Recorder) riskWarnings(target notification.Target) (list []api.Incident
 	for _, risk := range open {
 		switch row := risk.Kind().Row(); {
 		case !risk.IsDue(now), row.OfCustomer && target.Pages:
-		case isExplainedByRisk(risk, open), r.isExplainedByIncident(risk, now):
+		case IsExplainedByRisk(risk, open), r.isExplainedByIncident(risk, now):
 		case row.SentByFinder && !r.opts.Risks.FindsNow(risk.ID):
 		default:
 			list = append(list, warningOf(risk))

@@ -59,6 +59,7 @@ func (d *Daemon) metricValues() metrics.State {
 		Unprobed:       d.zones.Current().RefusedAddresses(),
 		Levels:         map[string]int{},
 		OwnHealthy:     d.config().Incidents.OwnZones != nil && effects.Own().Healthy(),
+		OwnDown:        effects.CountDown(d.config().Incidents.OwnZones == nil),
 	}
 	for _, level := range effects.Levels() {
 		values.Levels[level]++

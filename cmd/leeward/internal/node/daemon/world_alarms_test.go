@@ -181,6 +181,9 @@ func TestWorldCustomerPagesNobody(t *testing.T) {
 				if got := w.nodes["h"].daemon.metricValues().OwnHealthy; got != (n == 0 || n == 3) {
 					t.Errorf("own names are healthy: %v", got)
 				}
+				if got := w.nodes["h"].daemon.metricValues().OwnDown; (got == 0) != (n == 0 || n == 3) {
+					t.Errorf("%d own names are down", got)
+				}
 
 				if !row.paged {
 					w.runUntil(65 * time.Second)

@@ -14,6 +14,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/incidents/notification"
+	"leeward/cmd/leeward/internal/incidents/risks"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -39,12 +40,14 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	c.durations(out)
 	if view := c.Server.View(); view != nil && view.Network != nil {
 		verdicts(view, put)
+		drains(view.Network, view.Verdicts, put)
 		demands(view, put)
 		detours(view.Network, state.Beacon, put)
 	}
 	c.cluster(put)
 	c.admin(put)
 	c.incidents(put)
+	openRisks(state.Risks, c.Cluster.Time(), put)
 	state.put(put)
 	put(buildInfo, 1, c.Version)
 }
@@ -164,6 +167,46 @@ func services(n *steering.Network, v *steering.Verdicts, put put) {
 	}
 }
 
+// drains lists what is drained, because the metrics of health do not tell maintenance from a failure.
+func drains(n *steering.Network, v *steering.Verdicts, put put) {
+	for i, name := range n.Upstreams() {
+		if v.Upstreams[i].State == steering.UpstreamDrained {
+			put(drained, 1, name, "", "", "")
+		}
+	}
+	for u := range n.Uplinks() {
+		if v.Uplinks[u].State == steering.Drained {
+			put(drained, 1, "", n.ColoName(steering.UplinkIndex(u)), n.Uplinks()[u].Name(), "")
+		}
+	}
+
+	addresses := map[string]bool{} // an address has a service for each check
+	for s := range v.AllServices() {
+		if s.State == steering.Drained {
+			addresses[s.Label()] = true
+		}
+	}
+	for addr := range addresses {
+		put(drained, 1, "", "", "", addr)
+	}
+}
+
+// openRisks reads when each risk began, and whether it needs an alert. So the rules need not know any kind's wait.
+func openRisks(open []risks.Risk, now time.Time, put put) {
+	for _, r := range open {
+		if !r.Accepted {
+			put(riskSince, float64(r.Since.Unix()), r.ID)
+		}
+
+		level := api.EffectAtRisk
+		if r.Outage {
+			level = api.EffectDown
+		}
+		isDue := r.IsDue(now) && !r.Kind().Row().OfCustomer && !incidents.IsExplainedByRisk(r, open)
+		put(riskDue, oneIf(isDue), r.ID, level)
+	}
+}
+
 // demands reads the demand and the load of colos. It reads nothing if no colo has a capacity or a load.
 func demands(view *dnsserver.View, put put) {
 	for i, d := range view.Verdicts.Demands() {
@@ -272,13 +315,9 @@ func (s *State) put(put put) {
 	put(probeCrowded, float64(s.Crowded))
 	put(probeRefused, float64(s.Unprobed))
 	put(ownHealthy, oneIf(s.OwnHealthy))
+	put(ownDown, float64(s.OwnDown))
 	for _, level := range api.EffectLevels() {
 		put(namesNow, float64(s.Levels[level]), level)
-	}
-	for _, r := range s.Risks {
-		if !r.Accepted {
-			put(riskSince, float64(r.Since.Unix()), r.ID)
-		}
 	}
 	for addr, until := range s.Expiring {
 		put(probeExpiring, time.Until(until).Seconds(), addr.String())

@@ -67,6 +67,13 @@ var (
 		"Addresses with a `check=` that are not probed until `steering.allow_targets` has them. They count as healthy.")
 	riskSince = gauge("risk_start_time_seconds",
 		"When a [risk](risks.md) began. Present while it lasts, unless it is accepted.", "risk")
+	riskDue = gauge("risk_due", "1: the risk has lasted its time. 0: it waits, is accepted, is a customer's, or "+
+		"another risk explains it. `level` is `down` if clients fail already, and otherwise `at-risk`.",
+		"risk", "level")
+	ownDown = gauge("own_names_down", "Names that are down, without those that a risk reports because they do not "+
+		"resolve. With `incidents.own_zones`, also without those of customers.")
+	drained = gauge("drained", "1 for each upstream, uplink and checked address that is drained. It has only "+
+		"`upstream`, or `colo` and `uplink`, or `address`.", "upstream", "colo", "uplink", "address")
 	probeExpiring = gauge("probe_certificate_expiry_seconds", "Time until a certificate at the address expires. "+
 		"Present while an HTTPS check of this node finds less than a sixth of its life left.", "address")
 	beaconCuts = gauge("beacon_cuts", "Client networks that cannot use the uplink. `moved`; `returning`: the cut is ending; "+
@@ -128,9 +135,10 @@ func allMetrics() []metric {
 		notifiesTotal, updatesTotal, challengesNow, dynamicRecords, dynamicBatches, dynamicMajority, dynamicMissing, steeredTotal, uplinkUp, coloCapacity, coloDemand, coloLoad,
 		coloShed, serviceUp, outsideNow, resolverTotal, upstreamUp, probeStretch, probeCrowded, probeRefused,
 		votesNow, membersNow,
-		riskSince,
+		riskSince, riskDue,
 		probeExpiring, viewAge, beaconCuts, beaconOvertakes, beaconReports, beaconSubnets, beaconShare, beaconBroken,
-		namesNow, ownHealthy, overridesNow, leftNow, zoneSerial, zoneSuccess, zoneExpires, zonesBehind, zonesHeld, zoneLoad,
+		namesNow, ownHealthy, ownDown, overridesNow, drained, leftNow,
+		zoneSerial, zoneSuccess, zoneExpires, zonesBehind, zonesHeld, zoneLoad,
 		geoSuccess, refusedTotal, droppedMessages, sheetAge, clockSkew, differing,
 		agreementTime, adminRefused, incidentsOpen, reportsRefused, adminExpires, incidentsTold, auditLost, dnstapMessages, dnstapDropped,
 		dnstapOpen, configSuccess, configOutdated, configLastGood, configTaken, buildInfo,
