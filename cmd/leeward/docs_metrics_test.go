@@ -70,6 +70,9 @@ func alertList(t *testing.T) string {
 	names := map[string][]string{}
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {
+			if r.Alert == "" { // a recording rule
+				continue
+			}
 			severity, why := r.Labels["severity"], r.Annotations["description"]
 			if why == "" || !slices.Contains(severities, severity) {
 				t.Errorf("%s: severity %q, description %q", r.Alert, severity, why)

@@ -4,35 +4,105 @@
 #     - job_name: leeward
 #       static_configs: [{targets: ["127.0.0.1:9353"]}]
 #   rule_files: [leeward.rules.yml]
+#
+# Page for the severity "critical". The order matters: some rules read the results of earlier ones.
+#
+# Nodes of release 0.6.0 lack leeward_risk_due, leeward_own_names_down and leeward_drained. The lines marked "0.6.0"
+# stand in for these.
 groups:
   - name: leeward
     rules:
+      # Each open risk of the cluster: 1 if it needs an alert, and otherwise 0.
+      - record: risk:leeward_risk_due:max
+        expr: |
+          max by (risk, level) (leeward_risk_due)
+          # 0.6.0 reports four kinds at once, and all others after five minutes.
+          or on (risk) label_replace(
+            group by (risk) (leeward_risk_start_time_seconds{risk=~"(site|delegation|domain|ds)/.*"}),
+            "level", "down", "", "")
+          or on (risk) label_replace(
+            time() - min by (risk) (leeward_risk_start_time_seconds) >= bool 300,
+            "level", "at-risk", "", "")
+          # 0.6.0 has no risk for a certificate.
+          or on (risk) label_replace(
+            group by (risk) (label_replace(
+              leeward_probe_certificate_expiry_seconds unless on () leeward_own_names_down,
+              "risk", "certificate/$1", "address", "(.*)")),
+            "level", "at-risk", "", "")
+      - alert: LeewardNameDown
+        expr: |
+          max by (risk) (risk:leeward_risk_due:max{level="down"}) == 1
+          or max(
+            leeward_own_names_down
+            # 0.6.0 also counts the names of customers, and those that a risk reports.
+            or on (instance) (
+              leeward_names{level="down"}
+              unless on (instance) leeward_own_names_healthy == 1
+              unless on () risk:leeward_risk_due:max{level="down"})
+          ) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ with $labels.risk }}clients do not arrive: {{ . }}{{ else }}names that are down: {{ $value }}{{ end }}"
+          description: clients of a name get no server that works, or the name does not resolve. `leeward status` has the name and the repair
+      # The kinds node and lag have their own alerts.
+      - alert: LeewardRisk
+        expr: max by (risk) (risk:leeward_risk_due:max{level="at-risk", risk!~"(node|lag)/.*"}) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "not ready for a failover: {{ $labels.risk }}"
+          description: "`leeward status` has the repair. If the risk is intended, add its ID to `incidents.accept`"
+      # A node has five minutes for a reboot, unless no other is left.
       - alert: LeewardNodeUnreachable
-        expr: up{job="leeward"} == 0
+        expr: |
+          up{job="leeward"} == 0
+          unless (max_over_time(up{job="leeward"}[4m]) == 1 and on () up{job="leeward"} == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not return its metrics"
           description: the node is gone, or its admin address is unreachable. Query it with dig
       - alert: LeewardIncidentOpen
-        expr: max by (cause) (leeward_incidents_open) > 0
+        expr: |
+          max by (cause) (
+            leeward_incidents_open{cause!="operator"}
+            unless (leeward_incidents_open{cause="node"} and on () risk:leeward_risk_due:max{risk=~"node/.*"})
+          ) > 0
+        for: 1m
         labels: {severity: warning}
         annotations:
           summary: "open incidents with cause {{ $labels.cause }}: {{ $value }}"
           description: run `leeward incidents`
+      # At least half of the nodes must say so.
       - alert: LeewardUpstreamFailing
-        expr: min by (upstream) (leeward_upstream_up) == 0
+        expr: |
+          avg by (upstream) (leeward_upstream_up) <= 0.5
+          unless on (upstream) leeward_drained
+          # 0.6.0 does not say what is drained. Without an incident of a failure, it is the drain.
+          unless on () (
+            max(leeward_overrides_active) > 0
+            unless on () leeward_incidents_open{cause="upstream"} > 0
+            unless on () leeward_own_names_down)
+        for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "upstream {{ $labels.upstream }} is down, at risk or drained"
-          description: an upstream fails in several colos, or is drained. Clients have been moved; `leeward status` has the evidence
+          summary: "upstream {{ $labels.upstream }} is failing"
+          description: an upstream fails in several colos. Clients have been moved; `leeward status` has the evidence
       - alert: LeewardUplinkDown
-        expr: min by (colo, uplink) (leeward_uplink_up) == 0
+        expr: |
+          min by (colo, uplink) (leeward_uplink_up) == 0
+          unless on (colo, uplink) leeward_drained
+          # 0.6.0 does not say what is drained. Without an incident of a failure, it is the drain.
+          unless on () (
+            max(leeward_overrides_active) > 0
+            unless on () leeward_incidents_open{cause=~"upstream|colo|uplink"} > 0
+            unless on () leeward_own_names_down)
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "uplink {{ $labels.colo }}/{{ $labels.uplink }} is down or drained"
-          description: an uplink is down or drained. Clients have been moved
+          summary: "uplink {{ $labels.colo }}/{{ $labels.uplink }} is down"
+          description: an uplink is down. Clients have been moved
       - alert: LeewardUplinkAtRisk
         expr: min by (colo, uplink) (leeward_uplink_up) == 0.5
         for: 15m
@@ -41,17 +111,31 @@ groups:
           summary: "uplink {{ $labels.colo }}/{{ $labels.uplink }} is at risk"
           description: an uplink has been losing probes, or its upstream has been down or at risk, for 15 minutes
       - alert: LeewardAddressDown
-        expr: min by (address, check) (leeward_service_up) == 0
+        expr: |
+          min by (address, check) (leeward_service_up unless on (colo, uplink) leeward_drained{colo!=""}) == 0
+          unless on (address) leeward_drained
+          # 0.6.0 does not say what is drained. Without an incident of a failure, it is the drain.
+          unless on () (
+            max(leeward_overrides_active) > 0
+            unless on () leeward_incidents_open{cause!="operator"} > 0
+            unless on () leeward_own_names_down)
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.address }} fails the check {{ $labels.check }}"
           description: an address or host fails the check of a policy. Clients get others if any is in service; `leeward status` has the cause
+      # This rule and LeewardNothingBetterLeft are for names that are not down, such as one on its fallback. Drains and
+      # name servers give such answers too, but leave the levels of names calm.
       - alert: LeewardNoHealthyAddress
-        expr: >-
-          sum(increase(leeward_steered_answers_total{colo="", row!="1"}[5m])
-          unless ignoring (colo, row) min_over_time(leeward_own_names_healthy[5m]) == 1) > 0
-        labels: {severity: critical}
+        expr: |
+          sum(
+            increase(leeward_steered_answers_total{colo="", row!="1"}[5m])
+            unless ignoring (colo, row) min_over_time(leeward_own_names_healthy[5m]) == 1
+          ) > 0
+          and on () leeward_names{level=~"moved|at-risk"} > 0
+          unless on () ALERTS{alertname="LeewardNameDown", risk=""}
+        for: 1m
+        labels: {severity: warning}
         annotations:
           summary: some name has no address in service
           description: "some name outside all colos has no address in service: its clients get drained or failed ones, the fallback, or none"
@@ -84,18 +168,39 @@ groups:
           summary: "client networks that cannot reach {{ $labels.colo }}/{{ $labels.uplink }} and are not moved: {{ $value }}"
           description: some clients cannot use an uplink that is up, and `beacon.mode` or `beacon.max_share` keeps them there. Run `leeward status`
       - alert: LeewardNothingBetterLeft
-        expr: sum by (colo, row) (increase(leeward_steered_answers_total{colo!="", row!="1"}[5m])) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "clients without a colo in service are sent to {{ $labels.colo }} (row {{ $labels.row }})"
-          description: "some name has no colo in service: its clients are sent to drained or failed ones"
-      - alert: LeewardMembersGone
-        expr: leeward_cluster_members{state="alive"} < max_over_time(leeward_cluster_members{state="alive"}[1h])
+        expr: |
+          sum by (colo, row) (
+            increase(leeward_steered_answers_total{colo!="", row!="1"}[5m])
+            unless ignoring (colo, row) min_over_time(leeward_own_names_healthy[5m]) == 1
+          ) > 0
+          and on () leeward_names{level=~"moved|at-risk"} > 0
+          unless on () ALERTS{alertname="LeewardNameDown", risk=""}
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} sees fewer members than within the last hour"
-          description: a node is gone, or the cluster is split
+          summary: "clients without a colo in service are sent to {{ $labels.colo }} (row {{ $labels.row }})"
+          description: "some name has no colo in service: its clients are sent to drained or failed ones"
+      - alert: LeewardColoOverloaded
+        expr: group by (colo) (leeward_colo_demand > leeward_colo_capacity or leeward_colo_shed_ratio > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "colo {{ $labels.colo }} gets more clients than it can serve"
+          description: the colo is over its capacity, or gives clients away because its load is high. `leeward status` says which
+      - alert: LeewardPingURLBroken
+        expr: max by (colo, uplink) (leeward_beacon_ping_broken) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the ping URL of {{ $labels.colo }}/{{ $labels.uplink }} fails for most clients"
+          description: the beacon cannot notice clients that are cut off from this uplink. Open its `beacon` URL in a browser
+      - alert: LeewardMembersGone
+        expr: max by (member) (label_replace(risk:leeward_risk_due:max{risk=~"node/.*"}, "member", "$1", "risk", "node/(.*)")) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.member }} is gone"
+          description: a node is stopped or dead, or the cluster is split. `leeward status` says how to replace or remove it
       - alert: LeewardMembersDiffer
         expr: leeward_cluster_members_differing > 0
         for: 1m
@@ -112,6 +217,7 @@ groups:
           description: a node has stopped sending heartbeats but is not declared dead
       - alert: LeewardNotJudging
         expr: leeward_view_age_seconds > 5
+        for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the verdicts of {{ $labels.instance }} are {{ $value | humanizeDuration }} old"
@@ -124,7 +230,12 @@ groups:
           summary: "the clock of {{ $labels.member }} is off by {{ $value | humanizeDuration }}"
           description: "TSIG, certificates and log times depend on the clock: check NTP"
       - alert: LeewardGossipRefused
-        expr: sum by (instance, reason) (increase(leeward_cluster_refused_total[1h])) > 0
+        expr: |
+          sum by (instance, reason) (
+            increase(leeward_cluster_refused_total[1h])
+            unless (leeward_cluster_refused_total{reason="key"} and on () last_over_time(risk:leeward_risk_due:max{risk=~"gossip-key/.*"}[1h]))
+          ) > 0
+        for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses gossip: {{ $labels.reason }}"
@@ -135,36 +246,43 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not serve the latest edit of zone {{ $labels.zone }}"
-          description: an edit is not in service, or a file is gone. `leeward reload` prints the reason
+          description: an edit has an error or is held, a file is gone, or a transfer fails. `leeward reload` prints the reason
       - alert: LeewardZonesDiffer
-        expr: max by (zone) (leeward_zone_serial) != min by (zone) (leeward_zone_serial)
+        expr: |
+          max by (zone) (leeward_zone_serial) != min by (zone) (leeward_zone_serial)
+          unless on () risk:leeward_risk_due:max{risk=~"lag/.*|records/files"}
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "zone {{ $labels.zone }} is served in different versions"
           description: nodes serve different versions of a zone
       - alert: LeewardZonesBehind
-        expr: leeward_zones_behind > 0
+        expr: max by (member) (label_replace(risk:leeward_risk_due:max{risk=~"lag/.*"}, "member", "$1", "risk", "lag/(.*)")) == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} has older versions of {{ $value }} zones"
+          summary: "{{ $labels.member }} has old versions of zones"
           description: a node cannot transfer zones from the node it follows
+      # A zone that expires after a day never has more left, so half of its time must have passed, too.
       - alert: LeewardZoneExpires
-        expr: leeward_zone_expires_seconds < 86400
+        expr: |
+          leeward_zone_expires_seconds < 86400
+          and leeward_zone_reload_success == 0
+          unless leeward_zone_expires_seconds > max_over_time(leeward_zone_expires_seconds[1d:10m]) / 2
+        for: 1m
         labels: {severity: critical}
         annotations:
           summary: "zone {{ $labels.zone }} expires on {{ $labels.instance }} within a day"
           description: no primary of the zone answers. After it expires the zone is not served
       - alert: LeewardUpdatesFail
         expr: leeward_dynamic_majority == 0
-        for: 1m
+        for: 5m
         labels: {severity: critical}
         annotations:
           summary: "dynamic updates to {{ $labels.instance }} fail"
           description: most nodes in `cluster.voters` are gone, or a disk is full. Answers go on; `leeward status` says what to do
       - alert: LeewardVotersMissing
-        expr: leeward_dynamic_voters_missing > 0
+        expr: leeward_dynamic_voters_missing > 0 unless on () leeward_risk_start_time_seconds{risk=~"node/.*"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -184,7 +302,8 @@ groups:
           summary: "{{ $labels.instance }} runs an earlier configuration than its file"
           description: the file has an error, or needs a reload or a restart. `leeward status` says which
       - alert: LeewardQueriesDropped
-        expr: rate(leeward_dns_dropped_total{reason="queue"}[5m]) > 0
+        expr: irate(leeward_dns_dropped_total{reason="queue"}[5m]) > 0
+        for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} drops {{ $value | humanize }} queries a second"
@@ -209,7 +328,7 @@ groups:
           summary: "one answer in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }} over {{ $labels.transport }}"
           description: the host lacks processor time, or swaps
       - alert: LeewardDrainForgotten
-        expr: min_over_time(leeward_overrides_active[1d]) > 0
+        expr: min_over_time(leeward_overrides_active[1d]) > 0 and leeward_overrides_active offset 1d > 0
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }} has had a drain for a day"

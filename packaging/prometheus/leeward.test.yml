@@ -11,16 +11,16 @@ tests:
       - {series: 'leeward_incidents_open{cause="upstream", instance="ns1", job="leeward"}', values: '0x7 1x7 0x20'}
       - {series: 'leeward_uplink_up{colo="ams", uplink="northway", instance="ns1", job="leeward"}', values: '1x7 0x7 1x20'}
     alert_rule_test:
-      - {eval_time: 1m45s, alertname: LeewardUpstreamFailing, exp_alerts: []}
-      - eval_time: 2m
+      - {eval_time: 2m45s, alertname: LeewardUpstreamFailing, exp_alerts: []}
+      - eval_time: 3m
         alertname: LeewardUpstreamFailing
         exp_alerts:
           - exp_labels: {severity: critical, upstream: northway}
             exp_annotations:
-              summary: upstream northway is down, at risk or drained
-              description: an upstream fails in several colos, or is drained. Clients have been moved; `leeward status` has the evidence
+              summary: upstream northway is failing
+              description: an upstream fails in several colos. Clients have been moved; `leeward status` has the evidence
       - {eval_time: 5m, alertname: LeewardUpstreamFailing, exp_alerts: []}
-      - eval_time: 2m
+      - eval_time: 3m
         alertname: LeewardIncidentOpen
         exp_alerts:
           - exp_labels: {severity: warning, cause: upstream}
@@ -33,8 +33,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, colo: ams, uplink: northway}
             exp_annotations:
-              summary: uplink ams/northway is down or drained
-              description: an uplink is down or drained. Clients have been moved
+              summary: uplink ams/northway is down
+              description: an uplink is down. Clients have been moved
   # Two networks are cut off from ams, and stay there. Those of lhr are moved.
   - interval: 1m
     input_series:
@@ -51,37 +51,18 @@ tests:
               summary: "client networks that cannot reach ams/northway and are not moved: 2"
               description: some clients cannot use an uplink that is up, and `beacon.mode` or `beacon.max_share` keeps them there. Run `leeward status`
       - {eval_time: 9m, alertname: LeewardClientsCutOff, exp_alerts: []}
-  # A node is gone: the others see one less, for an hour.
-  - interval: 1m
-    input_series:
-      - {series: 'leeward_cluster_members{state="alive", instance="ns1", job="leeward"}', values: '6x5 5x100'}
-      - {series: 'up{instance="ns6", job="leeward"}', values: '1x5 0x100'}
-    alert_rule_test:
-      - {eval_time: 5m, alertname: LeewardMembersGone, exp_alerts: []}
-      - eval_time: 8m
-        alertname: LeewardMembersGone
-        exp_alerts:
-          - exp_labels: {severity: warning, state: alive, instance: ns1, job: leeward}
-            exp_annotations: {summary: ns1 sees fewer members than within the last hour, description: 'a node is gone, or the cluster is split'}
-      - {eval_time: 80m, alertname: LeewardMembersGone, exp_alerts: []}
-      - eval_time: 8m
-        alertname: LeewardNodeUnreachable
-        exp_alerts:
-          - exp_labels: {severity: critical, instance: ns6, job: leeward}
-            exp_annotations:
-              summary: ns6 does not return its metrics
-              description: the node is gone, or its admin address is unreachable. Query it with dig
   # Clients are sent to a colo that is down; answers of row 1 alone raise no alert.
   - interval: 1m
     input_series:
       - {series: 'leeward_steered_answers_total{colo="ams", row="1", instance="ns1"}', values: '0+100x20'}
       - {series: 'leeward_steered_answers_total{colo="ams", row="3", instance="ns1"}', values: '0x10 0+10x10'}
+      - {series: 'leeward_names{level="moved", instance="ns1"}', values: '1x20'}
     alert_rule_test:
       - {eval_time: 9m, alertname: LeewardNothingBetterLeft, exp_alerts: []}
       - eval_time: 20m
         alertname: LeewardNothingBetterLeft
         exp_alerts:
-          - exp_labels: {severity: critical, colo: ams, row: "3"}
+          - exp_labels: {severity: warning, colo: ams, row: "3"}
             exp_annotations:
               summary: clients without a colo in service are sent to ams (row 3)
               description: "some name has no colo in service: its clients are sent to drained or failed ones"
@@ -136,8 +117,8 @@ tests:
             exp_annotations:
               summary: ns1 misses 1 of the nodes in cluster.voters
               description: a node in `cluster.voters` is gone, or has another configuration. If most are missing, dynamic updates fail
-      - {eval_time: 13m, alertname: LeewardUpdatesFail, exp_alerts: []}
-      - eval_time: 16m
+      - {eval_time: 18m, alertname: LeewardUpdatesFail, exp_alerts: []}
+      - eval_time: 19m
         alertname: LeewardUpdatesFail
         exp_alerts:
           - exp_labels: {severity: critical, instance: ns1}
@@ -152,6 +133,7 @@ tests:
       - {series: 'leeward_probe_refused_addresses{instance="ns1"}', values: '0x4 1x15'}
       - {series: 'leeward_failovers_kept{instance="ns1"}', values: '0 1x20'}
       - {series: 'leeward_steered_answers_total{row="3", instance="ns1"}', values: '0x4 10+10x15'}
+      - {series: 'leeward_names{level="moved", instance="ns1"}', values: '1x20'}
     alert_rule_test:
       - {eval_time: 1m, alertname: LeewardAddressDown, exp_alerts: []}
       - eval_time: 2m
@@ -182,7 +164,7 @@ tests:
       - eval_time: 6m
         alertname: LeewardNoHealthyAddress
         exp_alerts:
-          - exp_labels: {severity: critical}
+          - exp_labels: {severity: warning}
             exp_annotations:
               summary: some name has no address in service
               description: "some name outside all colos has no address in service: its clients get drained or failed ones, the fallback, or none"
@@ -197,13 +179,14 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'leeward_steered_answers_total{row="3", instance="ns1"}', values: '0+10x20'}
+      - {series: 'leeward_names{level="moved", instance="ns1"}', values: '1x20'}
       - {series: 'leeward_own_names_healthy{instance="ns1"}', values: '1x9 0 1x9'}
     alert_rule_test:
       - {eval_time: 9m, alertname: LeewardNoHealthyAddress, exp_alerts: []}
       - eval_time: 12m
         alertname: LeewardNoHealthyAddress
         exp_alerts:
-          - exp_labels: {severity: critical}
+          - exp_labels: {severity: warning}
             exp_annotations:
               summary: some name has no address in service
               description: "some name outside all colos has no address in service: its clients get drained or failed ones, the fallback, or none"

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/observe/metrics"
 	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
@@ -25,6 +26,7 @@ import (
 const (
 	rulesFile     = "../../../../../packaging/prometheus/leeward.rules.yml"
 	rulesTests    = "../../../../../packaging/prometheus/leeward.test.yml"
+	rulesStories  = "../../../../../packaging/prometheus/leeward.stories.test.yml"
 	rulesDay      = "../../../../../packaging/prometheus/leeward.day.test.yml"
 	dashboardFile = "../../../../../packaging/grafana/leeward.json"
 )
@@ -32,7 +34,8 @@ const (
 // promtool accepts the alert rules and runs their tests. It rejects a broken rule.
 func TestRulesByPromtool(t *testing.T) {
 	promtool := testenv.Tool(t, "promtool")
-	for _, args := range [][]string{{"check", "rules", rulesFile}, {"test", "rules", rulesTests, rulesDay}} {
+	tests := []string{"test", "rules", rulesTests, rulesStories, rulesDay}
+	for _, args := range [][]string{{"check", "rules", rulesFile}, tests} {
 		if out, err := exec.Command(promtool, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, out)
 		}
@@ -42,7 +45,8 @@ func TestRulesByPromtool(t *testing.T) {
 		t.Fatal(err)
 	}
 	broken := filepath.Join(t.TempDir(), "broken.yml")
-	if err := os.WriteFile(broken, bytes.Replace(text, []byte("min by (upstream)"), []byte("min by upstream"), 1), 0o600); err != nil {
+	text = bytes.Replace(text, []byte("by (upstream)"), []byte("by upstream"), 1)
+	if err := os.WriteFile(broken, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := exec.Command(promtool, "check", "rules", broken).Run(); err == nil {
@@ -119,6 +123,27 @@ func TestMetricsAreDocumented(t *testing.T) {
 			t.Errorf("%s is not documented", name[1])
 		}
 	}
+}
+
+// The rules find a drain by the labels that the metrics of health have.
+func TestMetricsTellDrains(t *testing.T) {
+	t.Parallel()
+	s, _ := newFixture(t).startLogged(t)
+	for _, target := range []string{"upstream:north", "address:127.201.1.1"} {
+		if _, err := s.control.Drain(t.Context(), api.DrainRequest{Target: target, Reason: "x"}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	want := []string{
+		`leeward_drained{address="",colo="",uplink="",upstream="north"} 1`,
+		`leeward_drained{address="",colo="ams",uplink="north",upstream=""} 1`,
+		`leeward_drained{address="127.201.1.1",colo="",uplink="",upstream=""} 1`,
+		`leeward_uplink_up{colo="ams",uplink="north"} 0`,
+		`leeward_upstream_up{upstream="north"} 0`,
+	}
+	lines := regexp.MustCompile(`(?m)^leeward_(drained.*|up.*_up.* 0)$`)
+	testenv.WaitFor(t, "the drains", func() bool { return slices.Equal(lines.FindAllString(scrape(t, s), -1), want) })
 }
 
 // scrape returns the text of /metrics.

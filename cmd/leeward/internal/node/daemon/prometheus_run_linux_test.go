@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -36,10 +37,16 @@ type monitorReply struct {
 func startPrometheus(t *testing.T, program, target string) monitor {
 	t.Helper()
 	dir := t.TempDir()
-	rules, err := filepath.Abs(rulesFile)
+	text, err := os.ReadFile(rulesFile)
 	if err != nil {
 		t.Fatal(err)
 	}
+	rules := filepath.Join(dir, "rules.yml")
+	text = bytes.ReplaceAll(text, []byte("for: 1m"), []byte("for: 1s")) // promtool tests the real times
+	if err := os.WriteFile(rules, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
 	config := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(config, fmt.Appendf(nil, `
 global: {scrape_interval: 200ms, scrape_timeout: 200ms, evaluation_interval: 200ms}
