@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/incidents/notification"
 	"leeward/dnsserver/interop/testenv"
 )
@@ -90,7 +91,9 @@ func knowSent(t *testing.T, nodes map[string]*Daemon, sent int) {
 	t.Helper()
 	for name, s := range nodes {
 		testenv.WaitFor(t, name+" knows what was sent", func() bool {
-			return len(s.node.Notes(cluster.TopicTold)) == sent && len(s.notifications.Problems()) == 0
+			problems := &api.Findings{}
+			s.notifications.Problems(problems)
+			return len(s.node.Notes(cluster.TopicTold)) == sent && len(problems.Texts()) == 0
 		})
 	}
 }
