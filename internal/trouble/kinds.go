@@ -43,6 +43,7 @@ const (
 	StrictDefault       Kind = "strict-default"
 	Unwatched           Kind = "unwatched"
 	SourceUnmatched     Kind = "source-unmatched"
+	OneServer           Kind = "one-server"
 	NoSpare             Kind = "no-spare"
 	PolicyInvalid       Kind = "policy-invalid"
 	AwaitsReturn        Kind = "awaits-return"
@@ -238,6 +239,8 @@ func Table() []Row {
 		finding(StrictDefault, Note, "KEY", "a check fails only because it does not accept a redirect"),
 		finding(Unwatched, Note, "ADDRESS", "a server in a colo has never passed the check"),
 		finding(SourceUnmatched, Warning, "SOURCE", "a source and a policy do not fit"),
+		risk(OneServer, Warning, usualWait, "NAME",
+			"the name has `policy=failover`, but only one server is left in its `order=`").testedByAll(),
 		finding(NoSpare, Note, "NAME", "`spare=` adds no address"),
 		finding(PolicyInvalid, Warning, "", "a dynamic policy has no effect"),
 		finding(AwaitsReturn, Cause, "NAME", "clients stay away because of `return=manual`"),
