@@ -55,5 +55,20 @@ func codeOf(f api.Finding) (kind trouble.Kind, subject string) {
 	if strings.Contains(f.Text, " to nobody") {
 		return trouble.ZoneHidden, ""
 	}
+	if kind := codeForTools(f); kind != "" {
+		return kind, ""
+	}
 	return trouble.ParseID(f.Risk)
+}
+
+// codeForTools returns the code of a finding that is no risk, if leeward check or join looks for it.
+func codeForTools(f api.Finding) trouble.Kind {
+	switch {
+	case f.Risk != "":
+	case strings.Contains(f.Do, "steering.allow_targets"):
+		return trouble.AddressRefused
+	case strings.Contains(f.Text, "only a redirect"):
+		return trouble.Redirect
+	}
+	return ""
 }

@@ -2,6 +2,7 @@ package check
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -24,11 +25,16 @@ import (
 	"leeward/cmd/leeward/internal/node/supervisor"
 	"leeward/cmd/leeward/internal/serving/served"
 	"leeward/internal/release"
+	"leeward/internal/trouble"
+	"leeward/internal/util"
 	"leeward/zones/lint"
 )
 
-// AsServer repeats the check of a configuration as the server's user, who may not read all files that root can. It returns an error if
-// access is denied.
+// repeatedVariable is set in the process that AsServer starts.
+const repeatedVariable = "_LEEWARD_CHECK_AS_SERVER"
+
+// AsServer repeats the check of a configuration as the server's user, who may not read all files that root can. The
+// check must have passed in this process, so any error there is due to the user.
 //
 //	started by      configuration                     result
 //	another user    any                               nil: the check itself has read the files
@@ -49,24 +55,37 @@ func AsServer(cfg *config.Config, file string) error {
 	if file, err = filepath.Abs(file); err != nil {
 		return err
 	}
-	var stderr bytes.Buffer
-	again := exec.Command(program, "check", "--config", file)
-	again.Dir, again.Stderr, again.SysProcAttr = "/", &stderr, server.Process()
+
+	var stdout, stderr bytes.Buffer
+	again := exec.Command(program, "check", "--json", "--config", file)
+	again.Dir, again.Env = "/", append(os.Environ(), repeatedVariable+"=1")
+	again.Stdout, again.Stderr, again.SysProcAttr = &stdout, &stderr, server.Process()
 	again.SysProcAttr.Credential.Groups = append(again.SysProcAttr.Credential.Groups, serviceGroups()...)
 	if _, failed := errors.AsType[*exec.ExitError](again.Run()); !failed {
 		return nil
 	}
-	var denied []string
-	for line := range strings.Lines(stderr.String()) {
-		if strings.Contains(line, "permission denied") {
-			denied = append(denied, strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(line), "leeward: "), "error: "))
+	return fmt.Errorf("the server's user, %s, cannot read all files (to permit it: %s):\n%s",
+		server.Name, howToPermit(server, filepath.Dir(file)), errorsIn(stdout.Bytes(), stderr.String()))
+}
+
+// errorsIn returns the errors of a failed leeward check --json. It prints no result if it does not get to the zones.
+func errorsIn(stdout []byte, stderr string) string {
+	var result api.CheckResult
+	if json.Unmarshal(stdout, &result) != nil {
+		return strings.TrimSpace(strings.TrimPrefix(stderr, "leeward: "))
+	}
+
+	var lines []string
+	for _, z := range result.Zones {
+		refusals := util.Filter(z.Findings, func(f lint.Finding) bool { return f.Severity == lint.Error })
+		for _, f := range refusals {
+			lines = append(lines, f.Lines()...)
+		}
+		if len(refusals) == 0 && z.Error != "" {
+			lines = append(lines, z.Error)
 		}
 	}
-	if len(denied) == 0 {
-		return nil
-	}
-	return fmt.Errorf("the server's user, %s, cannot read all files (to permit it: %s):\n%s",
-		server.Name, howToPermit(server, filepath.Dir(file)), strings.Join(denied, "\n"))
+	return strings.Join(lines, "\n")
 }
 
 // howToPermit returns the commands that let the server read a file. directory is the one with the configuration.
@@ -140,6 +159,10 @@ func mayBeDraft(cfg *config.Config, file string) bool {
 // ServerMayPing returns why the server could not send ICMP, or nil. It runs as process.user if root starts it, or if
 // the configuration is the installed one or names the user. Otherwise it runs like this process.
 func ServerMayPing(cfg *config.Config, file string) error {
+	if os.Getenv(repeatedVariable) != "" {
+		return nil // the first process has tested this, and has not passed its capabilities on
+	}
+
 	server, _ := rights.Find(cfg.Process.User, false) // the server reports an error when it starts
 	runsLikeThisProcess := os.Geteuid() != 0 && mayBeDraft(cfg, file)
 	if server == nil || runsLikeThisProcess {
@@ -169,7 +192,7 @@ func RefusedTargets(cfg *config.Config) (warnings []string) {
 	}
 
 	for _, f := range status.Findings {
-		if strings.Contains(f.Do, "steering.allow_targets") {
+		if f.Code == trouble.AddressRefused {
 			warnings = append(warnings, f.Text+"; "+f.Do)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,6 +32,20 @@ func TestExamplesAreKnown(t *testing.T) {
 	h := Installer{Host: change.Host{File: "../../../../../packaging/etc/leeward.yaml"}}
 	if !h.isExample(configName) || !h.isExample(exampleZone) {
 		t.Error("a file in packaging/etc has changed: add its SHA-256 to isExample")
+	}
+}
+
+func TestExampleOfImageIsKnown(t *testing.T) {
+	script, err := os.ReadFile("../../../../../packaging/container/files")
+	must(t, err)
+	edit := regexp.MustCompile(`sed -i '(.*)'`).FindSubmatch(script)[1]
+	text, err := exec.Command("sed", string(edit), "../../../../../packaging/etc/leeward.yaml").Output()
+	must(t, err)
+
+	h := Installer{Host: change.Host{File: filepath.Join(t.TempDir(), configName)}}
+	must(t, os.WriteFile(h.File, text, 0o600))
+	if !h.isExample(configName) {
+		t.Error("the configuration of the image has changed: add its SHA-256 to isExample")
 	}
 }
 

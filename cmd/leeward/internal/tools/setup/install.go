@@ -213,7 +213,7 @@ func (h Installer) compareSite(s Plan, records []edit.Record) error {
 	name := s.steeredName()
 	if !slices.ContainsFunc(records, func(r edit.Record) bool { return r.Name == name }) {
 		return change.Refuse("nothing was changed: this host is set up already. To add the site, run: leeward add %s\n"+
-			"If the earlier name was mistyped, then delete its records from the zone file", s.checkURL())
+			"If the earlier name was mistyped, then take it out: leeward remove WRONG-NAME", s.checkURL())
 	}
 
 	hasPolicy := slices.ContainsFunc(records, func(r edit.Record) bool { return r.Name == "_steer."+name })
@@ -277,18 +277,13 @@ func (h Installer) text(name string) string {
 
 const exampleZone = "zones/example.zone"
 
-// isExample reports whether a file is one of those in packaging/etc.
+// isExample reports whether a file is one of those in packaging/etc, or the configuration of the container image.
 func (h Installer) isExample(name string) bool {
-	text := h.text(name)
-	if supervisor.IsContainer() { // undo the edit of packaging/container/files
-		text = strings.Replace(text, "Answers on all addresses.", "Answers on this host only.", 1)
-		text = strings.Replace(text, `["0.0.0.0:53"]`, `["127.0.0.1:53"]`, 1)
-	}
-
 	return slices.Contains([]string{
 		"cf01665441a08f0e81f389405e296efd040a12dcf3a47203d097f97d18733dfe",
 		"04d02994cae494728c1aaac4ca51083c36f193904929f03411c1b784a6d89698",
-	}, fmt.Sprintf("%x", sha256.Sum256([]byte(text))))
+		"ae8b0985555ae4e7f0a2d579e1951f05d29c6c695224bdb5e71181c99ae0d11a", // after packaging/container/files
+	}, fmt.Sprintf("%x", sha256.Sum256([]byte(h.text(name)))))
 }
 
 // isFree reports whether a file may be written.

@@ -21,6 +21,7 @@ import (
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/internal/release"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
 	"leeward/steering"
@@ -290,9 +291,9 @@ func (h Installer) test(ctx context.Context, cfg *config.Config, status api.Stat
 		check, _, _ := strings.Cut(s.Check, " ") // without its settings
 		r.add(s.Measured == steering.Up, "%s at %s: %s", check, s.Address, s.Reason)
 	}
-	for _, problem := range status.Problems {
-		if strings.Contains(problem, "only a redirect") {
-			r.text += "warning: " + problem + "\n"
+	for _, f := range status.Findings {
+		if f.Code == trouble.Redirect && f.Level != api.LevelNote {
+			r.text += "warning: " + f.Text + "\n"
 		}
 	}
 

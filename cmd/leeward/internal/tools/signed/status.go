@@ -209,10 +209,8 @@ func signingFindings(z api.SigningStatus, ds parentTags) []api.Finding {
 	name, list := BareName(z.Zone), []api.Finding{}
 	add := func(kind trouble.Kind, text, do string) { list = append(list, api.NewFinding(kind, name, text, do)) }
 	if z.Problem != "" {
-		do := "correct secret_file in zones.signing, then: leeward reload --config-too"
-		if z.Stage == "" || strings.Contains(z.Problem, "DNSKEY") {
-			do = "correct zones.signing or the DNSKEY records of the zone, then: leeward reload --config-too"
-		}
+		do := "correct zones.signing, its key files, or any DNSKEY records in the zone's file, " +
+			"then: leeward reload --config-too"
 		add(trouble.CannotSign, fmt.Sprintf("queries for %s get SERVFAIL: %s", name, z.Problem), do)
 		return list
 	}
