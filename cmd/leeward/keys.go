@@ -113,18 +113,26 @@ func whyUnfinished(k api.Keys) string {
 		return "the running node has no next key: start with leeward keys rotate FILE"
 	case len(k.Lacking) > 0:
 		return fmt.Sprintf("this would cut off %s, where the next key is missing: install it there (or use --force)", strings.Join(k.Lacking, ", "))
+	case len(k.Away) > 0 && len(k.Behind) == 0:
+		return awayAdvice(k) + " (or use --force)"
 	}
 	return fmt.Sprintf("this would cut off %s, where messages are still sent with the old key: try again in a moment (or use --force)",
 		strings.Join(append([]string{"this node"}, k.Behind...), ", "))
 }
 
+func awayAdvice(k api.Keys) string {
+	return fmt.Sprintf("not running, and may lack the next key: %s. Run leeward keys rotate FILE there, "+
+		"and start Leeward before you finish", strings.Join(k.Away, ", "))
+}
+
 // printKeys prints the progress of a rotation, and the next step.
 //
-//	next key   nodes without it   used by all nodes   next step
-//	no         -                  -                   none
-//	yes        some               -                   install the key on these nodes
-//	yes        none               no                  wait a moment
-//	yes        none               yes                 finish the rotation
+//	next key   nodes that are away   nodes without it   used by all nodes   next step
+//	no         -                     -                  -                   none
+//	yes        some                  -                  -                   install the key there, and start them
+//	yes        -                     some               -                   install the key on these nodes
+//	yes        none                  none               no                  wait a moment
+//	yes        none                  none               yes                 finish the rotation
 func printKeys(out io.Writer, k api.Keys) {
 	fmt.Fprintf(out, "in use: %s\n", k.InUse)
 	switch {
@@ -134,9 +142,14 @@ func printKeys(out io.Writer, k api.Keys) {
 	case k.InUse != k.Next:
 		fmt.Fprintf(out, "next: %s\n", k.Next)
 	}
+
+	if len(k.Away) > 0 {
+		fmt.Fprintln(out, awayAdvice(k))
+	}
 	switch {
 	case len(k.Lacking) > 0:
 		fmt.Fprintf(out, "missing on %s: run leeward keys rotate FILE there\n", strings.Join(k.Lacking, ", "))
+	case len(k.Away) > 0:
 	case k.Switched():
 		fmt.Fprintln(out, "all nodes use the next key: run leeward keys rotate --finish on every node")
 	default:

@@ -2169,6 +2169,11 @@ components:
     Keys:
       description: Keys is the state of the gossip keys on a node, as fingerprints.
       properties:
+        away:
+          description: nodes that do not run, and whose keys are not known
+          items:
+            type: string
+          type: array
         behind:
           description: members that do not yet encrypt with the next key, or without one with the key in use
           items:
@@ -2196,6 +2201,7 @@ components:
         - lacking
         - behind
         - turned
+        - away
       type: object
     Lag:
       description: Lag describes a followed zone that a node serves in an older version.

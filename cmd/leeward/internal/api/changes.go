@@ -130,6 +130,8 @@ type Keys struct {
 	Lacking []string `json:"lacking"` // members without the next key
 	Behind  []string `json:"behind"`  // members that do not yet encrypt with the next key, or without one with the key in use
 	Turned  []string `json:"turned"`  // members that already encrypt with the next key
+
+	Away []string `json:"away"` // nodes that do not run, and whose keys are not known
 }
 
 // Switched reports whether all members encrypt with the next key.

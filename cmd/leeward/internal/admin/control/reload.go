@@ -147,11 +147,29 @@ func (c *Control) Keys() (api.Keys, error) {
 		Lacking: util.NotNil(k.Lacking),
 		Behind:  util.NotNil(k.Behind),
 		Turned:  util.NotNil(k.Turned),
+		Away:    c.awayNodes(),
 	}
 	if k.Next != (cluster.Fingerprint{}) {
 		shown.Next = k.Next.String()
 	}
 	return shown, nil
+}
+
+// awayNodes returns the nodes that a change of the key does not wait for, though they may come back.
+func (c *Control) awayNodes() []string {
+	members := c.Cluster.Members()
+	hasList := c.Config.Cluster != nil && len(c.Config.Cluster.Nodes) > 0
+
+	names := slices.Collect(maps.Keys(c.neededNodes(members)))
+	for _, m := range members {
+		if m.State != cluster.Left {
+			names = slices.DeleteFunc(names, func(name string) bool { return name == m.Name })
+		} else if !hasList {
+			names = util.AppendNew(names, m.Name)
+		}
+	}
+	slices.Sort(names)
+	return util.NotNil(names)
 }
 
 // ReloadKeys reads the key files again. After an error the keys stay as they are.
