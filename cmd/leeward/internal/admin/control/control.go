@@ -72,6 +72,7 @@ type Control struct {
 	flows       flowCache
 	detours     effect.Detours
 	nameServers nameServers
+	loneSites   loneSites
 	aliases     atomic.Pointer[aliases]
 	manual      dnsserver.ManualNames
 	unrecorded  atomic.Pointer[map[string]string] // by name: why a failover cannot be recorded; nil: all are

@@ -25,6 +25,7 @@ func (c *Control) FindRisks(f *api.Findings) {
 		c.memberProblems(f)
 	}
 	c.replacementProblems(f)
+	c.oneServerProblems(f)
 	c.certificateProblems(f)
 	c.stateProblems(f)
 }
