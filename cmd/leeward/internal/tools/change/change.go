@@ -27,6 +27,7 @@ import (
 	"leeward/cmd/leeward/internal/tools/check"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/zones"
 )
 
 // Refusal is an error in what the user has asked for. Nothing was changed.
@@ -278,7 +279,7 @@ func (h Host) apply(p Plan) error {
 	// A reload of all zones would drop those whose files are missing. One that names zones ends their wait.
 	request := api.ReloadRequest{ConfigToo: p.changesSettings()}
 	editsWait := EditsWait(p.Config)
-	if !editsWait && !slices.ContainsFunc(inFiles, ZoneEdit.isNew) {
+	if !editsWait && !slices.ContainsFunc(inFiles, ZoneEdit.isWhole) {
 		request.Zones = edited
 	}
 	if err == nil {
@@ -314,7 +315,7 @@ func acrossUpgrade[T any](request func() (T, error)) (T, error) {
 func reload(cfg *config.Config, request api.ReloadRequest, origins []string) error {
 	result, err := acrossUpgrade(func() (api.ReloadResult, error) { return Server(cfg).Reload(request) })
 	for _, z := range result.Zones {
-		if slices.Contains(origins, z.Origin) {
+		if slices.Contains(origins, z.Origin) && z.Action != string(zones.Dropped) {
 			result.Error = cmp.Or(result.Error, z.Error)
 		}
 	}

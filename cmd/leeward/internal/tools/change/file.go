@@ -23,9 +23,10 @@ type File struct {
 	Hide     bool // it may have secrets: if all can read it, it gets the owner and mode of the gossip key
 	KeepOld  bool // the former content stays as NAME.old
 
-	exists bool
-	before string // as on the disk
-	access access // as on the disk
+	exists  bool
+	before  string // as on the disk
+	access  access // as on the disk
+	deletes bool   // the file is removed
 }
 
 // ReadFile returns a file with its present text. It need not exist.
@@ -69,6 +70,10 @@ func (f File) write(cfg *config.Config) error {
 	}
 	if err != nil {
 		return err
+	}
+
+	if f.deletes {
+		return os.Remove(f.Path)
 	}
 
 	access, err := f.nextAccess(cfg)

@@ -78,7 +78,7 @@ type ZoneEdit struct {
 
 	path     string // of the zone file; "": no file changes
 	files    []File
-	expected []edit.Record // in the files afterwards; nil: the zone is new
+	expected []edit.Record // in the files afterwards; nil: the zone is new, or is deleted
 
 	patch, inverse []pdnsapi.RRset
 }
@@ -90,12 +90,43 @@ func NewZone(origin zones.Name, path, text string) ZoneEdit {
 
 // Edit prepares some changes. A record changes where it is, in the file or in the API. A new one goes to the zone's
 // home, and in a file below a comment.
-func (z *Zone) Edit(changes []edit.Change, comment string) (e ZoneEdit, err error) {
+func (z *Zone) Edit(changes []edit.Change, comment string) (ZoneEdit, error) {
+	return z.prepare(changes, func(file *edit.ZoneFile, inFile []edit.Change) (map[string]string, error) {
+		return file.Edit(inFile, comment)
+	})
+}
+
+// Remove prepares the removal of some records, with the comments that head only them.
+func (z *Zone) Remove(records []edit.Record) (ZoneEdit, error) {
+	changes := util.Map(records, func(r edit.Record) edit.Change { return edit.Change{From: r} })
+	return z.prepare(changes, (*edit.ZoneFile).Remove)
+}
+
+// Delete prepares the removal of a zone whose home is a file on this host.
+func (z *Zone) Delete() (ZoneEdit, error) {
+	e, err := z.Remove(nil) // refuses a file with edits that are not in service
+	if err != nil {
+		return e, err
+	}
+	if e.path, err = filepath.Abs(z.File); err != nil {
+		return e, err
+	}
+
+	f, err := ReadFile(e.path)
+	f.Text, f.deletes = "", true
+	e.files = []File{f}
+	return e, err
+}
+
+// rewrite returns the texts of a zone's files after some changes.
+type rewrite func(*edit.ZoneFile, []edit.Change) (map[string]string, error)
+
+func (z *Zone) prepare(changes []edit.Change, how rewrite) (e ZoneEdit, err error) {
 	if e.origin, err = zones.ParseName(z.Origin); err != nil {
 		return e, err
 	}
 	if z.Source == "file" {
-		if changes, err = z.editFile(&e, changes, comment); err != nil {
+		if changes, err = z.editFile(&e, changes, how); err != nil {
 			return e, Refuse("nothing was changed: %w", err)
 		}
 	}
@@ -107,7 +138,7 @@ func (z *Zone) Edit(changes []edit.Change, comment string) (e ZoneEdit, err erro
 }
 
 // editFile prepares the changes of the file, and returns those of dynamic records.
-func (z *Zone) editFile(e *ZoneEdit, changes []edit.Change, comment string) (dynamic []edit.Change, err error) {
+func (z *Zone) editFile(e *ZoneEdit, changes []edit.Change, how rewrite) (dynamic []edit.Change, err error) {
 	path, err := filepath.Abs(z.File)
 	if err != nil {
 		return nil, err
@@ -138,7 +169,7 @@ func (z *Zone) editFile(e *ZoneEdit, changes []edit.Change, comment string) (dyn
 		return dynamic, err
 	}
 
-	texts, err := file.Edit(inFile, comment)
+	texts, err := how(file, inFile)
 	if err != nil {
 		return nil, fmt.Errorf("%w: edit it by hand", err)
 	}
@@ -179,7 +210,9 @@ func (z *Zone) addToPatch(e *ZoneEdit, c edit.Change) {
 	}
 }
 
-func (e ZoneEdit) isNew() bool    { return e.path != "" && e.expected == nil }
+// isWhole reports whether the edit creates or deletes a zone.
+func (e ZoneEdit) isWhole() bool { return e.path != "" && e.expected == nil }
+
 func (e ZoneEdit) hasPatch() bool { return len(e.patch) > 0 }
 
 func (e ZoneEdit) patchDiff() string {
@@ -211,14 +244,14 @@ func (e ZoneEdit) send(server *admin.Client, rrsets []pdnsapi.RRset) error {
 
 // check parses the copy of the edited file. It must have exactly the records that the changes should give.
 func (e ZoneEdit) check(checker check.Checker, root string) error {
-	if e.path == "" {
+	if e.path == "" || e.files[0].deletes {
 		return nil
 	}
 	if result := checker(e.origin, root+e.path); result.Error != "" {
 		return errors.New(result.Error)
 	}
 	file, err := edit.ReadZone(e.origin, root+e.path)
-	if err != nil || e.isNew() {
+	if err != nil || e.isWhole() {
 		return err
 	}
 

@@ -2,7 +2,6 @@ package edit
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -162,13 +161,69 @@ func ReadZone(origin zones.Name, path string) (*ZoneFile, error) {
 // Edit returns the new texts of the files, with a raised serial. A record with a new name goes to the end of the main
 // file, below a comment.
 func (z *ZoneFile) Edit(changes []Change, comment string) (map[string]string, error) {
+	lines, appended, err := z.editedLines(changes)
+	if err != nil {
+		return nil, err
+	}
+	if appended != "" {
+		lines[z.Path] = append(lines[z.Path], "\n; "+comment+"\n"+appended)
+	}
+	return joined(lines), nil
+}
+
+// Remove is like Edit, for changes that add nothing. A paragraph that loses all its records loses its heading, too.
+func (z *ZoneFile) Remove(changes []Change) (map[string]string, error) {
+	lines, _, err := z.editedLines(changes)
+	if err != nil {
+		return nil, err
+	}
+	for file, text := range z.Texts {
+		clearHeadings(slices.Collect(strings.Lines(text)), lines[file])
+	}
+	return joined(lines), nil
+}
+
+// clearHeadings clears the comments between a blank line and records that have all been cleared.
+func clearHeadings(before, after []string) {
+	isBlank := func(i int) bool { return strings.TrimSpace(before[i]) == "" }
+	isComment := func(i int) bool { return strings.HasPrefix(before[i], ";") }
+
+	for blank := range before {
+		if !isBlank(blank) {
+			continue
+		}
+		first := blank + 1
+		for first < len(before) && isComment(first) {
+			first++
+		}
+		end := first
+		for end < len(before) && after[end] == "" {
+			end++
+		}
+
+		endsParagraph := end == len(before) || isBlank(end) || isComment(end)
+		if end > first && endsParagraph {
+			clear(after[blank:first])
+		}
+	}
+}
+
+func joined(lines map[string][]string) map[string]string {
+	texts := map[string]string{}
+	for file := range lines {
+		texts[file] = strings.Join(lines[file], "")
+	}
+	return texts
+}
+
+// editedLines returns what becomes of each line of each file, and the lines for the end of the main file.
+func (z *ZoneFile) editedLines(changes []Change) (lines map[string][]string, appended string, err error) {
 	isSealed := func(r Record) bool { return r.Type == dns.TypeRRSIG || r.Type == dns.TypeZONEMD }
 	if slices.ContainsFunc(z.Records, isSealed) {
-		return nil, fmt.Errorf("%s has signatures or a ZONEMD, which an edit would break", z.Path)
+		return nil, "", fmt.Errorf("%s has signatures or a ZONEMD, which an edit would break", z.Path)
 	}
 
 	rewritten := util.Map(z.entries, func(e entry) string { return e.raiseSerial() })
-	appended := ""
 	for _, c := range changes {
 		if c.From != (Record{}) {
 			z.change(rewritten, c)
@@ -180,11 +235,8 @@ func (z *ZoneFile) Edit(changes []Change, comment string) (map[string]string, er
 	}
 	z.keepOwners(rewritten)
 
-	texts, err := z.withEntries(rewritten)
-	if err == nil && appended != "" {
-		texts[z.Path] += "\n; " + comment + "\n" + appended
-	}
-	return texts, err
+	lines, err = z.withEntries(rewritten)
+	return lines, appended, err
 }
 
 func (z *ZoneFile) change(rewritten []string, c Change) {
@@ -232,8 +284,8 @@ func (z *ZoneFile) keepOwners(rewritten []string) {
 	}
 }
 
-// withEntries returns the texts of the files, with a new text for each entry.
-func (z *ZoneFile) withEntries(rewritten []string) (map[string]string, error) {
+// withEntries returns the lines of the files, with a new text for each entry.
+func (z *ZoneFile) withEntries(rewritten []string) (map[string][]string, error) {
 	lines := map[string][]string{}
 	for file, text := range z.Texts {
 		lines[file] = slices.Collect(strings.Lines(text))
@@ -251,12 +303,7 @@ func (z *ZoneFile) withEntries(rewritten []string) (map[string]string, error) {
 		clear(own)
 		own[0] = rewritten[i]
 	}
-
-	texts := maps.Clone(z.Texts)
-	for file := range texts {
-		texts[file] = strings.Join(lines[file], "")
-	}
-	return texts, nil
+	return lines, nil
 }
 
 // span is a part of the text of an entry.

@@ -56,3 +56,32 @@ func TestZoneFile(t *testing.T) {
 		}
 	}
 }
+
+func TestRemove(t *testing.T) {
+	const head, w, v = "$TTL 60\n@ SOA ns host 7 1 1 1 1\n@ NS ns\n", "w A 192.0.2.1\n", "v A 192.0.2.2\n"
+	changes := []Change{{From: Record{"w.example.com.", dns.TypeA, 60, "192.0.2.1"}}}
+
+	for text, want := range map[string]string{
+		"\n; W.\n; More.\n" + w:         "",
+		"\n; W.\n" + w + "\n; V.\n" + v: "\n; V.\n" + v,
+		"\n; W.\n" + w + "; My note.\n": "; My note.\n",
+		"\n; Both.\n" + w + v:           "\n; Both.\n" + v,
+		"\n; Both.\n" + v + w:           "\n; Both.\n" + v,
+		"\n; My note.\n\n" + w:          "\n; My note.\n",
+		"; About the line above.\n" + w: "; About the line above.\n",
+	} {
+		path := filepath.Join(t.TempDir(), "zone")
+		if err := os.WriteFile(path, []byte(head+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		z, err := ReadZone(zones.HostName("example.com"), path)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		texts, err := z.Remove(changes)
+		if want = strings.Replace(head, "7", "8", 1) + want; err != nil || texts[path] != want {
+			t.Errorf("%q: got %q, %v, want %q", text, texts[path], err, want)
+		}
+	}
+}
