@@ -107,7 +107,7 @@ configuration, or the server cannot start; 3 no server answered.`,
 		return usageError{fmt.Errorf("%w (see: %s --help)", err, cmd.CommandPath())}
 	})
 	root.AddCommand(initCommand(), joinCommand(), beaconCommand())
-	root.AddCommand(addCommand(), syncCommand(), nodeCommand())
+	root.AddCommand(addCommand(), removeCommand(), syncCommand(), nodeCommand())
 	root.AddCommand(serveCommand(), checkCommand(), reloadCommand(), upgradeCommand(), statusCommand(), incidentsCommand(), notifyCommand(), explainCommand(), whatIfCommand(),
 		zoneCommand(), dnssecCommand(), importCommand(), readyCommand(), drainCommand(), undrainCommand(), returnCommand(), challengeCommand(), keysCommand(), tokensCommand(), logCommand(), auditCommand(), demoCommand(),
 		backupCommand(), restoreCommand(), recoverCommand(), manualCommand(), loadXDPCommand(), versionCommand())
@@ -136,7 +136,7 @@ configuration, or the server cannot start; 3 no server answered.`,
 func groupCommands(root *cobra.Command) {
 	for _, group := range []struct{ title, commands string }{
 		{"Get started:", "demo init join import check serve"},
-		{"Change the set-up:", "add sync node"},
+		{"Change the set-up:", "add remove sync node"},
 		{"See what happens:", "status incidents explain whatif beacon notify"},
 		{"Move clients:", "drain undrain return drill"},
 		{"Manage zones:", "reload zone dnssec challenge"},

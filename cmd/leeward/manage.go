@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -26,20 +27,58 @@ The command shows the change, checks it, and applies it. Comments and other sett
 are as before. Running it again changes nothing.`
 
 func addCommand() *cobra.Command {
+	var yes bool
 	cmd := &cobra.Command{
 		Use:   "add URL",
 		Short: "Add a web site to the failover, or change its check",
 		Long: `Try the URL on each server, add the site's name to the zone, and print the record for your DNS hoster.
 
 The site gets the same primary and standby as your other sites. It may be in another domain. For a site that Leeward
-has already, the URL replaces that of its check.` + howFilesChange,
+has already, the URL replaces that of its check, and a name alone keeps it. If that site has only one server, it gets
+the first other node that has the site as its standby.` + howFilesChange,
 		Example: `  leeward add https://shop.example.com
   leeward add https://shop.example.org/healthz`,
 		Args: argCount(1, 1),
 	}
+	yesFlag(cmd, &yes)
+
 	return editing(cmd, func(ctx context.Context, h change.Host, args []string) error {
-		return manage.Add(ctx, h, args[0])
+		return manage.Add(ctx, h, args[0], confirmer(cmd, yes))
 	})
+}
+
+func removeCommand() *cobra.Command {
+	var yes bool
+	var o manage.RemoveOptions
+	cmd := &cobra.Command{
+		Use:   "remove URL",
+		Short: "Take a web site out of the failover",
+		Long: `Print the record for your DNS hoster, and wait until none of its servers leads the site to Leeward.
+Then wait for the TTL of the former record, and remove the site from the zone. Until then, Ctrl-C changes nothing.
+
+If Leeward serves the site's whole domain, the name keeps the address of one server.` + howFilesChange,
+		Example: "  leeward remove https://shop.example.com",
+		Args:    argCount(1, 1),
+	}
+	yesFlag(cmd, &yes)
+	cmd.Flags().BoolVar(&o.Force, "force", false, "neither ask the DNS hoster nor wait, even if visitors lose the site")
+	cmd.Flags().DurationVar(&o.Timeout, "timeout", 15*time.Minute, "how long to wait for the change at the DNS hoster")
+
+	return editing(cmd, func(ctx context.Context, h change.Host, args []string) error {
+		o.Confirm = confirmer(cmd, yes)
+		return manage.Remove(ctx, h, args[0], o)
+	})
+}
+
+func yesFlag(cmd *cobra.Command, yes *bool) {
+	cmd.Flags().BoolVar(yes, "yes", false, "answer all questions with yes")
+}
+
+func confirmer(cmd *cobra.Command, yes bool) manage.Confirm {
+	if yes {
+		return func(string) error { return nil }
+	}
+	return func(question string) error { return confirm(cmd, question) }
 }
 
 func syncCommand() *cobra.Command {
@@ -55,14 +94,10 @@ The command asks first if this host would lose an edit of its own, or would run 
   leeward sync ns1 --yes`,
 		Args: argCount(0, 1),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "answer all questions with yes")
+	yesFlag(cmd, &yes)
 
 	return editing(cmd, func(ctx context.Context, h change.Host, args []string) error {
-		o := manage.SyncOptions{From: strings.Join(args, ""), Confirm: func(string) error { return nil }}
-		if !yes {
-			o.Confirm = func(question string) error { return confirm(cmd, question) }
-		}
-		return manage.Sync(ctx, h, o)
+		return manage.Sync(ctx, h, manage.SyncOptions{From: strings.Join(args, ""), Confirm: confirmer(cmd, yes)})
 	})
 }
 

@@ -159,6 +159,7 @@ var withJSON = []string{
 	"ready",
 	"recover",
 	"reload",
+	"remove shop.example.com --config missing.yaml",
 	"return db.example.com",
 	"status",
 	"sync --config missing.yaml",

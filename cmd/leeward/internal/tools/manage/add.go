@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"net/url"
@@ -22,9 +23,12 @@ type site struct {
 	name      string // as visitors know it, without the final dot
 	url       string // to check
 	hasScheme bool   // the user has given a URL, and not only a name
+
+	zone    *change.Zone // nil: not known yet
+	steered string       // its name in that zone
 }
 
-// parseSite accepts a URL, or a name. A name alone is checked over HTTP, as by leeward init.
+// parseSite accepts a URL, or a name. A name alone gets a URL with HTTP.
 func parseSite(text string) (s site, err error) {
 	if s.hasScheme = strings.Contains(text, "://"); !s.hasScheme {
 		text = "http://" + text
@@ -54,8 +58,12 @@ func parseSite(text string) (s site, err error) {
 	return s, nil
 }
 
-// Add gives a site the failover that the others have. For a site that has it, Add changes the URL of the check.
-func Add(ctx context.Context, h change.Host, text string) error {
+// Confirm returns nil if the user answers a question with yes.
+type Confirm func(question string) error
+
+// Add gives a site the failover that the others have. For a site that has it, Add changes the URL of the check, and
+// adds a missing standby.
+func Add(ctx context.Context, h change.Host, text string, confirm Confirm) error {
 	s, err := parseSite(text)
 	if err != nil {
 		return err
@@ -69,23 +77,27 @@ func Add(ctx context.Context, h change.Host, text string) error {
 	if err != nil {
 		return err
 	}
-	z, name, err := n.placeOf(s, model.zone)
-	if err != nil {
+	if s.zone, s.steered, err = n.placeOf(s, model.zone); err != nil {
 		return err
 	}
-	changes, p, err := n.siteChanges(z, name, s, model)
+	changes, p, err := n.siteChanges(ctx, s, model)
 	if err != nil {
 		return err
 	}
 
 	if len(changes) == 0 {
 		n.Printf("Leeward has %s already: nothing was changed.\n", s.name)
-	} else if err := n.addSite(ctx, z, s, p, changes); err != nil {
-		return err
+	} else {
+		if err := n.testSite(ctx, s, p, confirm); err != nil {
+			return err
+		}
+		if err := n.addSite(s, changes); err != nil {
+			return err
+		}
 	}
-	changesCheck := len(changes) > 0 && changes[0].From != edit.Record{}
-	if name != s.name+"." && !changesCheck {
-		n.Printf(hosterRecord, s.name, name, z.Name())
+	changesPolicy := len(changes) > 0 && changes[0].From != edit.Record{}
+	if s.steered != s.name+"." && !changesPolicy {
+		n.Printf(hosterRecord, s.name, s.steered, s.zone.Name())
 	}
 	return nil
 }
@@ -97,23 +109,73 @@ Do not delete that first. At Cloudflare, choose DNS only.
 Then test it: leeward check --delegation %[3]s --site %[1]s
 `
 
-// addSite tries the check on each server, and then makes the changes.
-func (n *node) addSite(ctx context.Context, z *change.Zone, s site, p siteState, changes []edit.Change) error {
-	if !z.IsHere() {
-		return change.Refuse("nothing was changed: zone %s is edited on %s, so run the command there. "+
-			"If that node is down, first run here: leeward zone convert %[1]s --to api", z.Name(), n.homeOf(z))
+// checkHome refuses a zone that this host cannot edit.
+func (n *node) checkHome(z *change.Zone) error {
+	if z.IsHere() {
+		return nil
 	}
+	return change.Refuse("nothing was changed: zone %s is edited on %s, so run the command there. "+
+		"If that node is down, first run here: leeward zone convert %[1]s --to api", z.Name(), n.homeOf(z))
+}
 
-	trials := util.Map(p.addresses, func(a netip.Addr) trial { return trial{p.checkName(s.url), a} })
-	if !n.try(ctx, trials) {
-		return change.Refuse("nothing was changed: each server must answer the URL with a page. " +
-			"Set up the site there, " +
-			"and repeat the command. For its certificate, see docs/guides/certificates.md")
-	}
-	if err := n.comparePages(ctx, s, p); err != nil {
+// testSite returns an error unless each server has the site.
+func (n *node) testSite(ctx context.Context, s site, p siteState, confirm Confirm) error {
+	if err := n.checkHome(s.zone); err != nil {
 		return err
 	}
+	passed := n.try(ctx, p.trialsAt(s, p.addresses))
 
+	s.url = p.check(s)
+	var pages []page.Response
+	if strings.HasPrefix(s.url, "http://") || strings.HasPrefix(s.url, "https://") {
+		pages = make([]page.Response, len(p.addresses))
+		util.Concurrently(len(pages), len(pages), func(i int) {
+			pages[i] = page.Get(ctx, s.url, n.reachable(p.addresses[i]))
+		})
+	}
+
+	switch {
+	case !passed && slices.ContainsFunc(pages, page.Response.NeedsPassword):
+		return change.Refuse("nothing was changed: %s needs a password. Give the URL of a page without one, "+
+			"such as /healthz. To check with the password afterwards, see docs/guides/checks.md", s.url)
+	case !passed:
+		return change.Refuse("nothing was changed: each server must answer the URL with a page. " +
+			"Set up the site there, and repeat the command. For its certificate, see docs/guides/certificates.md")
+	case len(pages) == 0:
+		return nil
+	}
+
+	if err := n.comparePages(ctx, s, p, pages); err != nil {
+		return err
+	}
+	return n.checkSpelling(ctx, s, pages, confirm)
+}
+
+// checkSpelling asks about a new name that neither the DNS nor any server knows.
+func (n *node) checkSpelling(ctx context.Context, s site, pages []page.Response, confirm Confirm) error {
+	isInZone := len(recordsAt(s.zone.Records, s.steered))+len(wildcardFor(s.zone, s.steered).records) > 0
+	knowsName := func(r page.Response) bool { return !r.IsDefault(ctx) }
+	if isInZone || n.isPrivate(s.zone) || slices.ContainsFunc(pages, knowsName) {
+		return nil
+	}
+
+	const doubt = "each server gives the same page for any name"
+	switch found := n.survey().AskHoster(ctx, s.name+"."); {
+	case found.Err != "":
+		n.Printf("warning: check the spelling of %s: %s, and its DNS hoster cannot be asked (%s)\n",
+			s.name, doubt, found.Err)
+	case found.Alias == "" && len(found.Addrs) == 0:
+		n.Printf("%s may be mistyped: it is not in the DNS, and %s.\n", s.name, doubt)
+		if err := confirm("Add it anyway?"); err != nil {
+			return change.Refuse("nothing was changed: %w", err)
+		}
+	}
+	return nil
+}
+
+// addSite makes the changes.
+func (n *node) addSite(s site, changes []edit.Change) error {
+	z := s.zone
 	e, err := z.Edit(changes, "The site "+s.name+".")
 	if err == nil {
 		err = n.Commit(change.Plan{Config: n.cfg, Zones: []change.ZoneEdit{e}})
@@ -131,17 +193,21 @@ func (n *node) addSite(ctx context.Context, z *change.Zone, s site, p siteState,
 }
 
 // comparePages refuses a site that a standby lacks. Its check passes there if the server has a page for any name.
-func (n *node) comparePages(ctx context.Context, s site, p siteState) error {
+func (n *node) comparePages(ctx context.Context, s site, p siteState, pages []page.Response) error {
 	servers := p.policy.servers()
 	if len(servers) < 2 {
 		return nil
 	}
 
+	pageAt := map[netip.Addr]page.Response{}
+	for i, a := range p.addresses {
+		pageAt[a] = pages[i]
+	}
+
 	primary := servers[0][0]
-	atPrimary := page.Get(ctx, s.url, n.reachable(primary))
 	var inDoubt []netip.Addr
 	for _, standby := range slices.Concat(servers[1:]...) {
-		switch page.Compare(ctx, atPrimary, page.Get(ctx, s.url, n.reachable(standby))) {
+		switch page.Compare(ctx, pageAt[primary], pageAt[standby]) {
 		case page.StandbyLacksSite:
 			return change.Refuse("nothing was changed: the standby %s lacks the site %s: %s.\nTo do: %s",
 				standby, s.url, page.Reason, page.Remedy)
@@ -164,6 +230,18 @@ type siteState struct {
 	zone      *change.Zone
 	addresses []netip.Addr
 	policy    policy // "": there is only one server
+}
+
+// check returns the URL or the name of a site's check.
+func (s siteState) check(of site) string {
+	check := cmp.Or(s.policy.get("check"), of.url)
+	return noHost.ReplaceAllString(check, "${1}"+strings.TrimSuffix(of.steered, ".")+"$2")
+}
+
+// trialsAt returns the check of a site at some addresses.
+func (s siteState) trialsAt(of site, addresses []netip.Addr) []trial {
+	name := s.checkName(s.check(of))
+	return util.Map(addresses, func(a netip.Addr) trial { return trial{name, a} })
 }
 
 // checkName returns the name of the check with a URL, as steering.Network.CheckOf takes it.
@@ -206,14 +284,17 @@ func (n *node) placeOf(s site, model *change.Zone) (z *change.Zone, name string,
 			"to it. Or move the whole domain: docs/start/two-servers.md", s.name)
 	case inDomain:
 		name = labels + "." + model.Origin
-	case strings.HasPrefix(model.Origin, "leeward."):
-		name += model.Origin
 	default:
-		name += "leeward." + model.Origin
+		name = guestName(s, model)
 	}
 
 	if _, err := zones.ParseName(policyLabel + name); err != nil {
 		return nil, "", change.Refuse("%s is too long for a name in zone %s", util.Cut(s.name), model.Name())
 	}
 	return model, name, nil
+}
+
+// guestName returns the name that a site of another domain has in a zone.
+func guestName(s site, z *change.Zone) string {
+	return s.name + ".leeward." + strings.TrimPrefix(z.Origin, "leeward.")
 }

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -9,7 +10,6 @@ import (
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
-	"leeward/zones"
 )
 
 // model returns the site whose servers a new one gets. Its zone takes the new site, unless that has a zone of its own.
@@ -30,7 +30,7 @@ func isInDomain(s site, z *change.Zone) bool { return dns.IsSubDomain(domainOf(z
 // mayTakeOthers reports whether sites of other domains may depend on a zone. It must be public, and the operator's own.
 // A zone in the API may be a customer's, so it counts only with the name servers that leeward init writes.
 func (n *node) mayTakeOthers(z *change.Zone) bool {
-	if _, isPrivate := n.private[zones.HostName(z.Name())]; isPrivate {
+	if n.isPrivate(z) {
 		return false
 	}
 	if z.Source == "file" || z.Source == "follow" {
@@ -44,7 +44,8 @@ func (n *node) mayTakeOthers(z *change.Zone) bool {
 }
 
 // bestSite returns a site that fails over among addresses, and has a node among them. Sites in the new one's
-// domain come first, then those that this host can edit, then the order= that most sites have, then www.
+// domain come first, then those that this host can edit, then those with a standby, then the order= that most sites
+// have, then www.
 func (n *node) bestSite(s site, candidates []*change.Zone) (best siteState) {
 	var bestRank []int
 	uses := map[string]int{}
@@ -59,7 +60,8 @@ func (n *node) bestSite(s site, candidates []*change.Zone) (best siteState) {
 			order := z.Origin + p.get("order")
 			uses[order]++
 			isWWW := strings.HasPrefix(r.Name, policyLabel+"www.")
-			rank := []int{oneIf(isInDomain(s, z)), oneIf(z.IsHere()), uses[order], oneIf(isWWW)}
+			hasStandby := len(p.servers()) > 1
+			rank := []int{oneIf(isInDomain(s, z)), oneIf(z.IsHere()), oneIf(hasStandby), uses[order], oneIf(isWWW)}
 			if slices.Compare(rank, bestRank) > 0 {
 				best, bestRank = siteState{z, addresses, p}, rank
 			}
@@ -82,12 +84,17 @@ func (n *node) firstNodes(candidates []*change.Zone) (model siteState) {
 	var order []string
 	for _, s := range servers {
 		model.addresses = append(model.addresses, s.Addresses...)
-		order = append(order, strings.Join(util.Map(s.Addresses, setup.Bracketed), "+"))
+		order = append(order, entryInOrder(s.Addresses))
 	}
 	if len(servers) > 1 {
 		model.policy = policy("v=steer1").with("order", strings.Join(order, ","))
 	}
 	return model
+}
+
+// entryInOrder returns a server as order= has it.
+func entryInOrder(addresses []netip.Addr) string {
+	return strings.Join(util.Map(addresses, setup.Bracketed), "+")
 }
 
 func oneIf(holds bool) int {

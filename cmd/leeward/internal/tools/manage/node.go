@@ -7,6 +7,10 @@
 //	site.go     the records that a site needs
 //	wildcard.go the records that keep the answers of a wildcard
 //	model.go    finds the servers and the zone for it
+//	standby.go  finds a standby for a site that has one server
+//	remove.go   removes a site
+//	hoster.go   asks each server of its DNS hoster where it leads
+//	wait.go     waits until no visitor comes that way
 //	servers.go  adds, replaces and removes a server
 //	job.go      the part that these three have in common
 //	drains.go   keeps visitors away from a new server, if they are kept away from the old one
@@ -29,12 +33,15 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/cmd/leeward/internal/serving/hosts"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
+	"leeward/zones/delegation"
+	"leeward/zones/delegation/survey"
 )
 
 // node is the running node on this host.
@@ -100,6 +107,30 @@ func (n *node) listed() []config.ListedNode { return n.cfg.Cluster.Nodes }
 func (n *node) isNodeAddress(a netip.Addr) bool {
 	_, listed := n.cfg.Cluster.NodeAt(a)
 	return listed
+}
+
+func (n *node) isPrivate(z *change.Zone) bool {
+	_, isPrivate := n.private[zones.HostName(z.Name())]
+	return isPrivate
+}
+
+// survey returns the means to ask DNS hosters, with the resolvers of the server.
+func (n *node) survey() *survey.Survey {
+	s := &survey.Survey{Resolvers: n.cfg.Steering.Resolvers, Exchange: n.exchange}
+	if len(s.Resolvers) == 0 {
+		s.Resolvers = survey.SystemResolvers()
+	}
+	return s
+}
+
+func (n *node) exchange(ctx context.Context, to netip.AddrPort, query *dns.Msg) delegation.Reply {
+	const tries = 2
+	for range tries {
+		if m, err := hosts.Exchange(ctx, netip.AddrPortFrom(n.reachable(to.Addr()), to.Port()), query); err == nil {
+			return delegation.Reply{Msg: m, From: to}
+		}
+	}
+	return delegation.Reply{Err: "no answer"}
 }
 
 // runs reports whether a node is a living member.
@@ -168,9 +199,15 @@ type trial struct {
 	address netip.Addr
 }
 
-// try runs checks once, prints the results, and reports whether all have passed. It runs no programs, because the
-// command may have more rights than the server.
+// try runs checks once, prints the results, and reports whether all have passed.
 func (n *node) try(ctx context.Context, trials []trial) (passed bool) {
+	text, passed := n.tryQuietly(ctx, trials)
+	n.Printf("%s", text)
+	return passed
+}
+
+// tryQuietly returns what try prints. It runs no programs, because the command may have more rights than the server.
+func (n *node) tryQuietly(ctx context.Context, trials []trial) (text string, passed bool) {
 	const atOnce = 4
 	lines := make([]string, len(trials))
 	failed := make([]bool, len(trials))
@@ -188,9 +225,9 @@ func (n *node) try(ctx context.Context, trials []trial) (passed bool) {
 	})
 
 	for _, line := range lines {
-		n.Printf("%s\n", line)
+		text += line + "\n"
 	}
-	return !slices.Contains(failed, true)
+	return text, !slices.Contains(failed, true)
 }
 
 // reachable returns the local address for the public one of this host, because NAT may not lead back to it.

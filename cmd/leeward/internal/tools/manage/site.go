@@ -2,6 +2,7 @@ package manage
 
 import (
 	"cmp"
+	"context"
 	"net/netip"
 	"slices"
 	"strings"
@@ -24,32 +25,85 @@ const (
 // siteChanges returns the changes that a name needs, and what it then has.
 //
 //	the name has                              changes
-//	a policy                                  the URL of the check, if the user has given another
+//	a policy                                  see knownSite
 //	a CNAME or ALIAS to a steered name        none
 //	anything else                             see newSite
-func (n *node) siteChanges(z *change.Zone, name string, s site, model siteState) ([]edit.Change, siteState, error) {
-	records := recordsAt(z.Records, name)
-	present := siteState{zone: z, addresses: addressesOf(records)}
-	if old := policiesOf(z, name); len(old) > 0 {
-		present.policy = policy(old[0].Data).with("check", s.url)
-		next := old[0]
-		next.Data = string(present.policy)
-		if !s.hasScheme || next == old[0] {
-			return nil, present, nil
-		}
-		if len(present.addresses) == 0 {
-			return nil, present, change.Refuse("%s has a policy without addresses: edit its check by hand", s.name)
-		}
-		return []edit.Change{{From: old[0], To: next}}, present, nil
+func (n *node) siteChanges(ctx context.Context, s site, model siteState) ([]edit.Change, siteState, error) {
+	if old := policiesOf(s.zone, s.steered); len(old) > 0 {
+		return n.knownSite(ctx, s, old[0], model)
+	}
+	records := slices.Concat(recordsAt(s.zone.Records, s.steered), wildcardFor(s.zone, s.steered).records)
+	if slices.ContainsFunc(records, n.leadsToPolicy) {
+		return nil, siteState{}, nil
 	}
 
-	if slices.ContainsFunc(slices.Concat(records, wildcardFor(z, name).records), n.leadsToPolicy) {
-		return nil, present, nil
+	next := siteState{s.zone, model.addresses, n.newPolicy(s, model)}
+	if !s.hasScheme && next.policy != "" {
+		next = n.withHTTPS(ctx, s, next)
 	}
-
-	next := siteState{z, model.addresses, n.newPolicy(s, model)}
-	added, err := n.newSite(name, s, next)
+	next = n.withStandby(ctx, s, next, model)
+	added, err := n.newSite(s, next)
 	return util.Map(added, func(r edit.Record) edit.Change { return edit.Change{To: r} }), next, err
+}
+
+// knownSite returns the changes of a name with a policy: the URL of its check if the user has given one, and a standby
+// if it has none.
+func (n *node) knownSite(ctx context.Context, s site, old edit.Record, model siteState) (
+	changes []edit.Change, next siteState, err error,
+) {
+	records := recordsAt(s.zone.Records, s.steered)
+	next = siteState{s.zone, addressesOf(records), policy(old.Data)}
+	if s.hasScheme {
+		next.policy = next.policy.with("check", s.url)
+	}
+	if len(next.addresses) > 0 {
+		next = n.withStandby(ctx, s, next, model)
+	}
+
+	switch {
+	case next.policy == policy(old.Data):
+		return nil, next, nil
+	case len(next.addresses) == 0:
+		return nil, next, change.Refuse("%s has a policy without addresses: edit its check by hand", s.name)
+	}
+
+	changed := old
+	changed.Data = string(next.policy)
+	changes = []edit.Change{{From: old, To: changed}}
+	for _, r := range missingAddresses(records, s.steered, next.addresses) {
+		changes = append(changes, edit.Change{To: r})
+	}
+	return changes, next, nil
+}
+
+// withHTTPS changes the check of a new site to HTTPS, if all its servers pass that.
+func (n *node) withHTTPS(ctx context.Context, s site, p siteState) siteState {
+	secure := p
+	secure.policy = p.policy.with("check", "https"+strings.TrimPrefix(s.url, "http"))
+
+	trials := secure.trialsAt(s, p.addresses)
+	passed := make([]bool, len(trials))
+	util.Concurrently(len(trials), len(trials), func(i int) { _, passed[i] = n.tryQuietly(ctx, trials[i:i+1]) })
+
+	lacking := slices.Index(passed, false)
+	if lacking < 0 {
+		return secure
+	}
+	if slices.Contains(passed, true) {
+		n.Printf("warning: HTTPS fails at %s, so only HTTP is checked. When all servers have a certificate, run: "+
+			"leeward add %s\n", p.addresses[lacking], secure.policy.get("check"))
+	}
+	return p
+}
+
+// missingAddresses returns the records that a name needs to have some addresses.
+func missingAddresses(records []edit.Record, name string, wanted []netip.Addr) (added []edit.Record) {
+	for _, a := range wanted {
+		if !slices.Contains(addressesOf(records), a) {
+			added = append(added, addressRecord(name, ttlOf(records, a), a))
+		}
+	}
+	return added
 }
 
 // newSite returns the records that give a name a new state. No answer changes, except for the addresses of the name.
@@ -59,7 +113,8 @@ func (n *node) siteChanges(z *change.Zone, name string, s site, model siteState)
 //	an NS record that names it                an error
 //	other addresses, or names below it        an error
 //	only addresses of the servers, or none    the missing addresses, a policy, and copies of the wildcard
-func (n *node) newSite(name string, s site, next siteState) (added []edit.Record, err error) {
+func (n *node) newSite(s site, next siteState) (added []edit.Record, err error) {
+	name := s.steered
 	if n.isNameServer(name) || n.isNameServer(s.name+".") {
 		return nil, change.Refuse("nothing was changed: %s is a name server, so it must keep the address "+
 			"of its own node. Give the site another name", s.name)
@@ -81,11 +136,7 @@ func (n *node) newSite(name string, s site, next siteState) (added []edit.Record
 			"Add www.%[1]s, and give %[1]s an ALIAS record to that name", s.name)
 	}
 
-	for _, a := range next.addresses {
-		if !slices.Contains(addressesOf(records), a) {
-			added = append(added, addressRecord(name, ttlOf(records, a), a))
-		}
-	}
+	added = missingAddresses(records, name, next.addresses)
 	if next.policy != "" {
 		added = append(added, next.policy.recordFor(name))
 	}

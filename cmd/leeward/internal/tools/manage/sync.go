@@ -22,8 +22,8 @@ import (
 
 // SyncOptions are the choices of the user.
 type SyncOptions struct {
-	From    string                      // name or address of a node; "": the one with the newest settings
-	Confirm func(question string) error // returns nil if the user agrees
+	From    string // name or address of a node; "": the one with the newest settings
+	Confirm Confirm
 }
 
 // Sync fetches the settings of another node, and keeps the lines that are for this host only.

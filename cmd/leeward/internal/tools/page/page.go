@@ -38,6 +38,9 @@ type Response struct {
 // IsPage reports whether the server has answered without an error.
 func (r Response) IsPage() bool { return r.Err == nil && r.Status < http.StatusBadRequest }
 
+// NeedsPassword reports whether the server has asked for credentials.
+func (r Response) NeedsPassword() bool { return r.Status == http.StatusUnauthorized }
+
 func (r Response) String() string {
 	if r.Err != nil {
 		return r.Err.Error()
@@ -102,8 +105,8 @@ func stayOnSite(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// isDefault reports whether the server gives the same page for a name that it cannot know.
-func (r Response) isDefault(ctx context.Context) bool {
+// IsDefault reports whether the server gives the same page for a name that it cannot know.
+func (r Response) IsDefault(ctx context.Context) bool {
 	return r.IsPage() && r.equals(get(ctx, r.url, r.server, unknownHost))
 }
 
@@ -132,7 +135,7 @@ func Compare(ctx context.Context, primary, standby Response) Verdict {
 		return NoDoubt
 	}
 
-	atPrimary, atStandby := primary.isDefault(ctx), standby.isDefault(ctx)
+	atPrimary, atStandby := primary.IsDefault(ctx), standby.IsDefault(ctx)
 	primaryKnowsName := primary.IsPage() && !atPrimary
 	switch {
 	case atStandby && primaryKnowsName:
