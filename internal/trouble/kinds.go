@@ -22,6 +22,8 @@ const (
 	NameServer         Kind = "server"
 	NotLive            Kind = "not-live"
 	NotTested          Kind = "not-tested"
+	Untestable         Kind = "untestable"
+	MayFlatten         Kind = "may-flatten"
 	CustomerDelegation Kind = "customer-delegation"
 )
 
@@ -200,21 +202,28 @@ func Table() []Row {
 		risk(SiteLost, Users, atOnce, "NAME",
 			"the name has no record at its DNS hoster, or its CNAME leads nowhere. It does not resolve").testedByAll(),
 		risk(Delegation, Users, atOnce, "ZONE",
-			"the parent zone has no NS records for it, or none with a right address. It does not "+
-				"resolve").testedByAll(),
+			"the parent zone has no NS records for it or none with a right address, or sends clients to a server "+
+				"that lacks its names. It does not resolve").testedByAll(),
 		risk(Domain, Users, atOnce, "NAME",
-			"a domain above the zone or the site has broken DNSSEC, or its hoster refuses it. No name "+
+			"a domain above the zone or the site is gone, has broken DNSSEC, or its hoster refuses it. No name "+
 				"in it resolves").testedByAll(),
 		risk(DS, Users, atOnce, "ZONE",
 			"the parent's DS record matches no key that signs the zone's keys. It does not resolve "+
 				"where resolvers validate").testedByAll(),
-		risk(CNAME, Warning, usualWait, "NAME", "the name resolves, but no longer through Leeward").testedByAll(),
+		risk(CNAME, Warning, usualWait, "NAME",
+			"the name resolves, but no longer through Leeward. If the address is none of its servers, this is an "+
+				"outage").testedByAll(),
 		risk(NS, Warning, usualWait, "ZONE",
-			"the parent lacks one of its name servers, lists others, or all of them lead to one node").testedByAll(),
+			"the parent lacks one of its name servers, lists others, or all of them lead to one node. If "+
+				"another server gives addresses that are not yours, this is an outage").testedByAll(),
 		risk(NameServer, Warning, usualWait, "HOST",
 			"a name server has no address, or one that does not answer for the zone, or has another "+
 				"or an old copy of it. This includes glue. With `cluster.nodes`, also a name server of a "+
 				"steered zone that does not run Leeward").testedByAll(),
+		risk(Untestable, Warning, atOnce, "names",
+			"for an hour, a node could not test whether clients find a name that has worked").testedByAll(),
+		finding(MayFlatten, Note, "NAME",
+			"the DNS hoster gives a site's address itself, and no failover has shown more"),
 		finding(NotLive, Note, "NAME", "clients have never been sent to Leeward"),
 		finding(NotTested, Note, "NAME", "it is not known whether clients find the name"),
 		finding(CustomerDelegation, Note, "ZONE", "the delegation of a customer's zone is broken"),
