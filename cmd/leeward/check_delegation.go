@@ -38,7 +38,8 @@ func (d *delegationCheck) flags(cmd *cobra.Command) {
 	flags.StringArrayVar(&d.servers, "server", nil, "with --delegation: address of a name server, `NAME=ADDR[:PORT]`; can be repeated")
 	flags.StringArrayVar(&d.parents, "parent", nil, "with --delegation: server of the parent zone, `ADDR[:PORT]` (default: looked up)")
 	flags.StringArrayVar(&d.resolvers, "resolver", nil, "with --delegation: resolver, `ADDR[:PORT]` (default: those of this host)")
-	flags.BoolVar(&d.undelegated, "undelegated", false, "with --delegation: do not ask the parent; use the name servers in --server or the zone file")
+	flags.BoolVar(&d.undelegated, "undelegated", false,
+		"with --delegation: ask the parent only for DS records; use the name servers in --server or the zone file")
 }
 
 // optionWithoutDelegation returns the first option that is valid only with --delegation, if that is missing. Otherwise it returns "".
@@ -58,7 +59,7 @@ func (d *delegationCheck) optionWithoutDelegation() string {
 	return ""
 }
 
-// run tests the delegation and prints the result. It returns errBad if registries would refuse the delegation.
+// run tests the delegation and prints the result. It returns errBad if a test has found an error.
 func (d *delegationCheck) run(cmd *cobra.Command, file string, asJSON, strict bool) error {
 	s, err := d.survey(cmd, file)
 	if err != nil {
@@ -72,7 +73,7 @@ func (d *delegationCheck) run(cmd *cobra.Command, file string, asJSON, strict bo
 		return err
 	}
 	report := delegation.Judge(facts)
-	show := func(out io.Writer, r delegation.Report) { printDelegation(out, r, d.site != "") }
+	show := func(out io.Writer, r delegation.Report) { printDelegation(out, r, d.site) }
 	warned := func(f delegation.Finding) bool { return f.Level == delegation.Warning }
 	bad := !report.Good || strict && slices.ContainsFunc(report.Findings, warned)
 	return printResult(cmd.OutOrStdout(), asJSON, report, show, bad)
@@ -177,9 +178,9 @@ func serversInFile(cfg *config.Config, origin zones.Name) map[string][]netip.Add
 	return survey.ServersOf(z)
 }
 
-// printDelegation prints the findings, first those of the delegation, then those of each server. atHoster means
-// that no registry is involved.
-func printDelegation(out io.Writer, report delegation.Report, atHoster bool) {
+// printDelegation prints the findings, first those of the delegation, then those of each server. site is the value of
+// --site.
+func printDelegation(out io.Writer, report delegation.Report, site string) {
 	count := map[delegation.Level]int{}
 	server := ""
 	fmt.Fprintf(out, "delegation of %s\n", report.Zone)
@@ -198,15 +199,27 @@ func printDelegation(out io.Writer, report delegation.Report, atHoster bool) {
 		fmt.Fprintf(out, "\nrecords that the parent must publish\n")
 		printLines(out, "  ", report.Missing)
 	}
-	verdict := "registries would accept this"
-	switch {
-	case atHoster && report.Good:
-		verdict = "the delegation works"
-	case atHoster:
-		verdict = "the delegation is not ready for clients"
-	case !report.Good:
-		verdict = "registries would refuse this"
-	}
 	fmt.Fprintf(out, "\n%s: errors %d, warnings %d, notes %d: %s\n", report.Zone, count[delegation.Error],
-		count[delegation.Warning], count[delegation.Note], verdict)
+		count[delegation.Warning], count[delegation.Note], delegationVerdict(report, site))
+}
+
+// delegationVerdict sums up a report. It does not speak for registries, which have more rules than these tests.
+func delegationVerdict(report delegation.Report, site string) string {
+	leadsHere := func(f delegation.Finding) bool { return f.Rule == delegation.RuleSite && f.Level == delegation.OK }
+	var verdict string
+	switch {
+	case !report.Good:
+		return "the delegation is not ready for clients"
+	case site == "":
+		verdict = "no test has found an error"
+	case slices.ContainsFunc(report.Findings, leadsHere):
+		verdict = "the delegation works"
+	default:
+		verdict = "the delegation works, but " + site + " has no CNAME into the zone"
+	}
+
+	if len(report.Untested) > 0 {
+		verdict += "; not tested: " + strings.Join(report.Untested, ", ")
+	}
+	return verdict
 }

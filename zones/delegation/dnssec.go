@@ -69,7 +69,7 @@ func (j *judgement) checkDS() {
 	}
 
 	switch {
-	case len(ds) == 0 && (!j.Parent.Asked || j.Parent.Err != ""):
+	case j.lacksDS():
 		j.find(Note, RuleDS, "not tested: whether the parent has a DS",
 			"look at the registrar: with only the DS of a former hoster, resolvers that validate refuse all answers")
 		if len(keys) == 0 {
@@ -84,7 +84,7 @@ func (j *judgement) checkDS() {
 		j.find(Error, RuleDS,
 			fmt.Sprintf("the parent has a DS (%s), but the zone has no DNSKEY: resolvers that validate refuse all answers",
 				list(util.Map(ds, func(d *dns.DS) uint16 { return d.KeyTag }))),
-			"remove the DS at the parent, or sign the zone")
+			j.replaceDS("remove the DS at the parent, or sign the zone"))
 		return
 	default:
 		keys = j.matchingKeys(keys)
@@ -94,6 +94,18 @@ func (j *judgement) checkDS() {
 		j.signature(keys, by)
 	}
 	j.cds()
+}
+
+// lacksDS reports whether it is unknown if the parent has DS records.
+func (f *Facts) lacksDS() bool { return len(f.Parent.DS) == 0 && !f.Parent.HasToldDS }
+
+// replaceDS returns the advice for a DS that fits no key. Before the move, the present name servers still need that DS.
+func (f *Facts) replaceDS(advice string) string {
+	if f.Parent.Asked {
+		return advice
+	}
+	return "before you change the name servers, remove the DS at the registrar and wait two days, " +
+		"or sign the zone with the present keys"
 }
 
 func refersTo(ds *dns.DS, key *dns.DNSKEY) bool {
@@ -118,7 +130,8 @@ func (j *judgement) matchingKeys(keys []*dns.DNSKEY) []*dns.DNSKEY {
 	case len(matched) == 0:
 		j.find(Error, RuleDS,
 			fmt.Sprintf("no DS of the parent (%s) matches a key of the zone: "+
-				"resolvers that validate refuse all answers", list(stray)), "publish the DS below at the parent")
+				"resolvers that validate refuse all answers", list(stray)),
+			j.replaceDS("publish the DS below at the parent"))
 	case len(stray) > 0:
 		j.find(Warning, RuleDS, fmt.Sprintf("the parent has a DS that matches no key of the zone: %s", list(stray)),
 			"remove it at the parent, unless a key is being replaced")

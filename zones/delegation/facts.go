@@ -32,6 +32,10 @@ type Parent struct {
 	Glue   map[string][]netip.Addr // addresses that the parent publishes, by name server
 	DS     []*dns.DS
 
+	HasToldDS   bool     // it has answered the query for DS, which it gets even if Asked is false
+	ServesZone  bool     // the server answers from a copy of the zone, so it shows no delegation, and Err is set
+	Differences []string // what each group of its servers has, if they differ
+
 	Records     []dns.RR // A, AAAA and CNAME records with which it answers for the zone's name and the site
 	NegativeTTL uint32   // how long resolvers remember that one of its names is missing, in seconds
 }

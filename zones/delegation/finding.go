@@ -87,6 +87,7 @@ type Report struct {
 	Findings []Finding `json:"findings"` // the worst first
 	Publish  []string  `json:"publish"`  // records that the parent should publish, as text
 	Missing  []string  `json:"-"`        // those of Publish that it was not seen to have
+	Untested []string  `json:"-"`        // the parts that could not be tested, in words
 }
 
 // judgement is the state while a delegation is checked.

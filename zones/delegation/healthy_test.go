@@ -27,8 +27,9 @@ func hosts() map[string][]netip.Addr {
 
 // healthy returns the facts of a correct delegation.
 func healthy() *Facts {
-	f := &Facts{Zone: zone, Now: now(), Parent: Parent{Asked: true, Server: "192.5.6.30", Glue: map[string][]netip.Addr{}},
-		Colo: func(addr netip.Addr) string { return map[bool]string{true: "ams", false: "iad"}[addr.Is6()] }}
+	f := &Facts{Zone: zone, Now: now(),
+		Parent: Parent{Asked: true, HasToldDS: true, Server: "192.5.6.30", Glue: map[string][]netip.Addr{}},
+		Colo:   func(addr netip.Addr) string { return map[bool]string{true: "ams", false: "iad"}[addr.Is6()] }}
 	for _, host := range []string{"ns1.example.com.", "ns2.example.com.", "ns3.example.net."} {
 		addrs := hosts()[host]
 		f.Names = append(f.Names, Name{Host: host, Delegated: true, Addrs: addrs})

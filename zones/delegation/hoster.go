@@ -34,6 +34,7 @@ func (j *judgement) leftovers() {
 //	parent                                  finding
 //	does not delegate the zone              error: the CNAME would lead nowhere
 //	has appended its name to the target     error
+//	has a CNAME to elsewhere, to nothing    error
 //	has no CNAME from the site to the zone  note: how long to wait before adding it
 //	has the CNAME, and other records        error
 //	has the CNAME, which gives no address   error
@@ -69,6 +70,10 @@ func (j *judgement) site() {
 	case slices.ContainsFunc(others, j.isDoubled):
 		j.find(Error, RuleSite, "the hoster has appended the domain to the target: it has "+describe(others),
 			"enter the target with a dot at its end, or without the domain")
+	case len(cname) == 0 && j.Site.Err != "" && slices.ContainsFunc(others, isCNAME):
+		j.find(Error, RuleSite,
+			fmt.Sprintf("the parent has %s, but no address is found: %s", describe(others), j.Site.Err),
+			"correct the target of the CNAME, or restore the old records")
 	case len(cname) == 0:
 		j.find(Note, RuleSite, fmt.Sprintf("%s does not lead to the zone yet: the parent has %s", site,
 			describe(others)), wait)
@@ -81,6 +86,8 @@ func (j *judgement) site() {
 		j.find(OK, RuleSite, "the parent has "+describe(cname), "")
 	}
 }
+
+func isCNAME(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeCNAME }
 
 // isDoubled reports whether a record is a CNAME to a name of the zone that the parent has taken as relative.
 func (j *judgement) isDoubled(rr dns.RR) bool {

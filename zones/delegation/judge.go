@@ -28,7 +28,7 @@ func Judge(f *Facts) Report {
 	j.referral()
 	j.checkDS()
 
-	report := Report{Zone: f.Zone, Publish: []string{}}
+	report := Report{Zone: f.Zone, Publish: []string{}, Untested: f.untested()}
 	j.publish(&report)
 
 	for i := range f.Servers {
@@ -40,6 +40,20 @@ func Judge(f *Facts) Report {
 	report.Findings = j.findings
 	report.Good = !slices.ContainsFunc(j.findings, func(f Finding) bool { return f.Level == Error })
 	return report
+}
+
+// untested lists what a report without errors does not show.
+func (f *Facts) untested() (parts []string) {
+	if !f.Parent.Asked || f.Parent.Err != "" {
+		parts = append(parts, "the parent's NS records")
+	}
+	if f.lacksDS() {
+		parts = append(parts, "the parent's DS records")
+	}
+	if away := util.Count(f.Servers, func(s Server) bool { return s.Away != "" }); away > 0 {
+		parts = append(parts, fmt.Sprintf("%d of %d addresses", away, len(f.Servers)))
+	}
+	return parts
 }
 
 // publish lists the records that the parent must publish. These are the NS records, the glue for name servers in the

@@ -101,6 +101,10 @@ func parentRows() []row {
 	return []row{
 		{"parent not asked", func(f *Facts) { f.Parent = Parent{} }, Note, RuleParent, "not asked"},
 		{"parent not found", func(f *Facts) { f.Parent = Parent{Asked: true, Err: "no answer"} }, Warning, RuleParent, "cannot get the delegation from the parent: no answer"},
+		{"parent's servers differ", func(f *Facts) { f.Parent.Differences = []string{"a has x", "b has y"} }, Error,
+			RuleParent, "differ: a has x; b has y"},
+		{"CNAME mistyped", func(f *Facts) { atHoster(f, "www.com. CNAME www.exmple.com."); f.Site.Err = "it has none" },
+			Error, RuleSite, "no address is found"},
 		{"parent without delegation", func(f *Facts) { f.Parent = Parent{Asked: true} }, Note, RuleParent, "does not delegate"},
 		{"address beside NS", func(f *Facts) { atHoster(f, "example.com. A 192.0.2.1") }, Error, RuleLeftover,
 			"hides the delegation with example.com A 192.0.2.1"},
@@ -211,6 +215,9 @@ func signedRows() []row {
 	}
 	return []row{
 		{"DS not asked", func(f *Facts) { f.Parent = Parent{} }, Note, RuleDS, "not tested"},
+		{"DS not answered", func(f *Facts) { f.Parent.HasToldDS = false }, Note, RuleDS, "not tested"},
+		{"DS before the move", func(f *Facts) { f.Parent = Parent{HasToldDS: true, DS: []*dns.DS{{KeyTag: 7}}} }, Error,
+			RuleDS, "the parent has a DS (7)"},
 		{"no DS yet", signed(func(f *Facts) { f.Parent.DS = nil }), Note, RuleDS, "resolvers do not validate it yet"},
 		{"DS and no key", signed(func(f *Facts) { changeReplies(f, askDNSKEY, func(r *Reply) { r.Msg.Answer = nil }) }), Error, RuleDS, "the zone has no DNSKEY"},
 		{"DS of another key", signed(func(f *Facts) { f.Parent.DS[0].Digest = strings.Repeat("0", 64) }), Error, RuleDS, "matches a key of the zone"},
@@ -292,6 +299,14 @@ func serverRows() []row {
 			m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: unknownOption}}
 		}), Warning, RuleEDNS, "unknown option"},
 		{"options without SOA", answer(askKnown, func(m *dns.Msg) { m.Answer = nil }), Warning, RuleEDNS, "has no SOA record"},
+	}
+}
+
+func TestLowestTTL(t *testing.T) {
+	for zone, want := range map[string]uint32{"example.is.": 86400, "leeward.example.is.": 3600, "this.com.": 3600} {
+		if got, _ := lowestTTL(zone); got != want {
+			t.Errorf("%s: %d, want %d", zone, got, want)
+		}
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 //	parent                                             finding
 //	not asked                                          note
 //	no usable answer                                   warning: nothing to compare with
+//	has servers that differ                            error: resolvers may ask any
 //	does not delegate the zone                         note
 //	lists a name server that the zone does not         error
 //	lacks a name server that the zone lists            error
@@ -26,10 +27,13 @@ func (j *judgement) parent() {
 	p := &j.Parent
 	switch {
 	case !p.Asked:
-		j.find(Note, RuleParent, "the parent is not asked: the zone is tested as not yet delegated", "")
+		j.find(Note, RuleParent, "the parent is not asked for NS records: the zone is tested as not yet delegated", "")
 	case p.Err != "":
 		j.find(Warning, RuleParent, "cannot get the delegation from the parent: "+p.Err,
 			"give one of its servers with --parent, or use --undelegated")
+	case len(p.Differences) > 0:
+		j.find(Error, RuleParent, "the servers of the parent differ: "+strings.Join(p.Differences, "; "),
+			"wait until a change has reached all of them, or enter the same records at each DNS hoster")
 	case len(p.NS) == 0:
 		j.find(Note, RuleParent, fmt.Sprintf("the parent (%s) does not delegate the zone yet", p.Server), "")
 	default:

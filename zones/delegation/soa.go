@@ -82,7 +82,7 @@ func (j *judgement) timers() {
 		}
 		j.find(Warning, RuleTimers,
 			fmt.Sprintf("%s in the SOA is %d, but %s requires %s%s", c.field, value, c.registry, limits, c.note),
-			"14400 3600 604800 300 (refresh, retry, expire, minimum) satisfies all registries")
+			"14400 3600 604800 300 (refresh, retry, expire, minimum) satisfies these registries")
 	}
 
 	j.addOK(RuleTimers,
@@ -100,8 +100,14 @@ func (f *Facts) soa() *dns.SOA {
 	return nil
 }
 
-// lowTTL is the minimum TTL of NS records that SIDN accepts, in seconds.
-const lowTTL = 3600
+// lowestTTL returns the minimum TTL of the NS records of a zone in seconds, and the registry that requires it. ISNIC
+// tests each month, and suspends a domain that keeps failing (https://www.isnic.is/en/domain/req).
+func lowestTTL(zone string) (ttl uint32, registry string) {
+	if dns.CountLabel(zone) == 2 && dns.IsSubDomain("is.", zone) {
+		return 86400, "ISNIC"
+	}
+	return 3600, "SIDN"
+}
 
 // origin checks the names in the SOA record, and the TTL of the NS records.
 //
@@ -112,6 +118,7 @@ const lowTTL = 3600
 //	RNAME contains @                                  error: the first dot stands for the @
 //	RNAME is not at a hostname                        warning
 //	NS with a TTL under an hour                       warning: SIDN
+//	NS with a TTL under a day, in .is                 warning: ISNIC
 func (j *judgement) origin() {
 	soa := j.soa()
 	if soa == nil {
@@ -132,11 +139,12 @@ func (j *judgement) origin() {
 
 	j.mailbox(soa.Mbox)
 
+	lowTTL, registry := lowestTTL(j.Zone)
 	for i := range j.Servers {
 		for _, rr := range j.Servers[i].answer(askNS, dns.TypeNS) {
 			if ttl := rr.Header().Ttl; ttl < lowTTL {
 				j.find(Warning, RuleTTL,
-					fmt.Sprintf("the NS records have a TTL of %d, but SIDN requires %d or more", ttl, lowTTL),
+					fmt.Sprintf("the NS records have a TTL of %d, but %s requires %d or more", ttl, registry, lowTTL),
 					"set it to 86400 or 172800, the usual values")
 				return
 			}

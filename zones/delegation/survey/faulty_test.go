@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -26,7 +25,7 @@ func TestParentDropsQueryForDS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(facts.Parent.Err, "query for DS") {
+	if facts.Parent.HasToldDS || facts.Parent.Err != "" {
 		t.Errorf("%+v", facts.Parent)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/miekg/dns"
 
@@ -13,46 +14,126 @@ import (
 	"leeward/zones/delegation"
 )
 
-// AskParent asks the servers of the parent zone for the delegation and the DS records, one after the other,
-// until one answers.
+// AskParent asks the servers of the parent zone for the delegation and the DS records. It returns the answer of one
+// that delegates the zone, and how the others differ from it.
 func (s *Survey) AskParent(ctx context.Context) delegation.Parent {
-	p, server := s.askDelegation(ctx)
-	if p.Err == "" {
-		p.Records = s.ownRecords(ctx, server)
+	all := s.askParents(ctx, s.parentsToAsk())
+	first := preferring(all, func(a parentAnswer) bool { return len(a.NS) > 0 })[0]
+	p := first.Parent
+	if p.Err != "" {
+		return p
+	}
+
+	p.Records = s.ownRecords(ctx, first.from)
+	p.Differences = differences(all, parentAnswer.describe)
+	if s.Site != "" && s.Site != s.Zone && len(s.Parent) == 0 {
+		p.Differences = append(p.Differences, differences(s.AskHosters(ctx, s.Site), Answer.describe)...)
 	}
 	return p
 }
 
-// AskDelegation is like AskParent, but leaves out the field Records, and so needs fewer queries.
+// AskDelegation asks only until one server answers, and leaves out the fields Records and Differences. So it needs
+// fewer queries than AskParent.
 func (s *Survey) AskDelegation(ctx context.Context) delegation.Parent {
-	p, _ := s.askDelegation(ctx)
-	return p
+	return s.askParents(ctx, fromOne)[0].Parent
 }
 
-func (s *Survey) askDelegation(ctx context.Context) (_ delegation.Parent, answered netip.AddrPort) {
-	p := delegation.Parent{Asked: true}
-	at := s.Parent
-	if len(at) == 0 {
-		at, p.Err = s.findParent(ctx, s.Zone)
+// AskDelegations is like AskDelegation, but asks each server of a DNS hoster. The list is as that of AskHosters.
+func (s *Survey) AskDelegations(ctx context.Context) []delegation.Parent {
+	return util.Map(s.askParents(ctx, s.parentsToAsk()), func(a parentAnswer) delegation.Parent { return a.Parent })
+}
+
+// parentsToAsk spares the many servers of a top-level domain, which no owner of a zone can make differ.
+func (s *Survey) parentsToAsk() int {
+	if dns.CountLabel(s.Zone) <= 2 && len(s.Parent) == 0 {
+		return fromOne
+	}
+	return fromAll
+}
+
+// parentAnswer is the delegation at one server.
+type parentAnswer struct {
+	delegation.Parent
+	from netip.AddrPort
+}
+
+func (a parentAnswer) isAnswer() bool { return a.Err == "" || a.ServesZone }
+
+func (a parentAnswer) describe() (server, has string) {
+	switch {
+	case a.ServesZone:
+		return a.Server, "a copy of the zone"
+	case len(a.NS) == 0:
+		return a.Server, "no NS records for the zone"
+	}
+	return a.Server, "the NS records " + strings.Join(slices.Sorted(slices.Values(a.NS)), " ")
+}
+
+// describe leaves out the addresses, which may differ on purpose.
+func (a Answer) describe() (server, has string) {
+	switch {
+	case a.Err != "":
+		return a.Server.String(), "no answer"
+	case a.Alias != "":
+		return a.Server.String(), a.Host + " CNAME " + a.Alias
+	case len(a.Addrs) > 0:
+		return a.Server.String(), "addresses for " + a.Host
+	}
+	return a.Server.String(), "no record for " + a.Host
+}
+
+// differences returns a text for each variant among some answers, or nil if there is only one.
+func differences[T any](answers []T, describe func(T) (server, has string)) (texts []string) {
+	var variants []string
+	for _, answer := range answers {
+		if server, has := describe(answer); !slices.Contains(variants, has) {
+			variants = append(variants, has)
+			texts = append(texts, server+" has "+has)
+		}
+	}
+	if len(texts) < 2 {
+		return nil
+	}
+	return texts
+}
+
+// parents returns the servers of the parent zone. Without any, it says why.
+func (s *Survey) parents(ctx context.Context) (servers, string) {
+	if len(s.Parent) > 0 {
+		return slices.Values(s.Parent), ""
+	}
+	return s.findParent(ctx, s.Zone)
+}
+
+func (s *Survey) askParents(ctx context.Context, enough int) []parentAnswer {
+	list, why := s.parents(ctx)
+	var all []parentAnswer
+	poll(list, enough, func(server netip.AddrPort) bool {
+		a := parentAnswer{delegation.Parent{Asked: true, Server: server.Addr().String()}, server}
+		if reply := s.exchange(ctx, server, plain(s.Zone, dns.TypeNS, false).SetEdns0(1232, false)); reply.Msg == nil {
+			a.Err = fmt.Sprintf("%s does not answer: %s", server, reply.Err)
+		} else {
+			s.read(&a.Parent, reply.Msg)
+		}
+		all = append(all, a)
+		return a.isAnswer()
+	})
+	if len(all) == 0 {
+		return []parentAnswer{{Parent: delegation.Parent{Asked: true, Err: why}}}
 	}
 
-	for _, server := range at {
-		p = delegation.Parent{Asked: true, Server: server.Addr().String()}
-		reply := s.exchange(ctx, server, plain(s.Zone, dns.TypeNS, false).SetEdns0(1232, false))
-		if reply.Msg == nil {
-			p.Err = fmt.Sprintf("%s does not answer: %s", server, reply.Err)
-			continue
-		}
-
-		s.read(&p, reply.Msg)
-		if p.Err == "" {
-			s.readDS(ctx, &p, server)
-		}
-		if p.Err == "" {
-			return p, server
+	// Some hosters drop all queries for DS, and each would take the whole timeout.
+	const mostFailures = 2
+	all, failures := preferring(all, parentAnswer.isAnswer), 0
+	for i := range all {
+		if a := &all[i]; a.isAnswer() && failures < mostFailures {
+			s.readDS(ctx, &a.Parent, a.from)
+			if !a.HasToldDS {
+				failures++
+			}
 		}
 	}
-	return p, netip.AddrPort{}
+	return all
 }
 
 // read stores the delegation in p. m is the parent's answer to the query for the zone's NS records.
@@ -72,6 +153,7 @@ func (s *Survey) read(p *delegation.Parent, m *dns.Msg) {
 
 	switch {
 	case m.Authoritative && len(m.Answer) > 0 && m.Answer[0].Header().Rrtype != dns.TypeCNAME:
+		p.ServesZone = true
 		p.Err = fmt.Sprintf("%s also serves the zone itself, so it does not show the delegation", p.Server)
 	case len(hosts) > 0 && !m.Authoritative:
 		p.NS, p.Glue = hosts, map[string][]netip.Addr{}
@@ -89,13 +171,12 @@ func (s *Survey) read(p *delegation.Parent, m *dns.Msg) {
 
 func (s *Survey) readDS(ctx context.Context, p *delegation.Parent, server netip.AddrPort) {
 	reply := s.exchange(ctx, server, plain(s.Zone, dns.TypeDS, false).SetEdns0(1232, true))
-	if m := reply.Msg; m == nil || m.Rcode != dns.RcodeSuccess && m.Rcode != dns.RcodeNameError {
-		p.Err = fmt.Sprintf("%s does not answer the query for DS", server)
-	}
+	m := reply.Msg
+	p.HasToldDS = m != nil && (m.Rcode == dns.RcodeSuccess || m.Rcode == dns.RcodeNameError)
 	p.DS = dsIn(reply)
 
 	// An answer with a DS has no SOA record, and some hosters omit it for any delegated name. Other names get one.
-	if soaOf(reply) == nil && s.Site != "" {
+	if p.HasToldDS && soaOf(reply) == nil && s.Site != "" {
 		reply = s.exchange(ctx, server, plain(wildcardBeside(s.Zone), dns.TypeDS, false))
 	}
 	p.NegativeTTL = 3 * 3600 // RFC 2308 section 5 advises resolvers to remember no longer
@@ -131,8 +212,8 @@ func (s *Survey) ownRecords(ctx context.Context, server netip.AddrPort) []dns.RR
 
 	// A site in another domain has its own hoster.
 	if len(s.Parent) == 0 && !dns.IsSubDomain(parentOf(s.Zone), s.Site) {
-		if hosters, _ := s.findHoster(ctx, s.Site); len(hosters) > 0 {
-			server = hosters[0]
+		if hoster := s.askHosters(ctx, s.Site, fromOne)[0].Server; hoster.IsValid() {
+			server = netip.AddrPortFrom(hoster, 53)
 		}
 	}
 	return append(records, ask(s.Site)...)
@@ -151,12 +232,9 @@ func (s *Survey) DS(ctx context.Context) (records []*dns.DS, err error) {
 		return nil, errors.New("the root zone has no parent")
 	}
 
-	at, why := s.Parent, ""
-	if len(at) == 0 {
-		at, why = s.findParent(ctx, s.Zone)
-	}
-
-	for _, server := range at {
+	list, why := s.parents(ctx)
+	answered := false
+	poll(list, fromOne, func(server netip.AddrPort) bool {
 		reply := s.exchange(ctx, server, plain(s.Zone, dns.TypeDS, false).SetEdns0(1232, true))
 		switch soa := soaOf(reply); {
 		case reply.Msg == nil:
@@ -165,10 +243,15 @@ func (s *Survey) DS(ctx context.Context) (records []*dns.DS, err error) {
 			soa != nil && dns.CanonicalName(soa.Hdr.Name) == s.Zone: // the zone itself has answered
 			why = fmt.Sprintf("%s does not serve the parent zone (%s)", server, dns.RcodeToString[reply.Msg.Rcode])
 		default:
-			return dsIn(reply), nil
+			records, answered = dsIn(reply), true
 		}
+		return answered
+	})
+
+	if !answered {
+		return nil, errors.New(why)
 	}
-	return nil, errors.New(why)
+	return records, nil
 }
 
 // dsIn returns the DS records in a successful answer.

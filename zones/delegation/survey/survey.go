@@ -33,7 +33,7 @@ type Survey struct {
 	Known       map[string][]netip.AddrPort // addresses of name servers from the caller; these are not looked up
 	Listed      map[string][]netip.Addr     // addresses from the zone file; used if Known and the parent have none
 	Parent      []netip.AddrPort            // servers of the parent zone; empty: Run looks them up
-	Undelegated bool                        // do not ask the parent
+	Undelegated bool                        // ask the parent only for its DS records
 	NoTransfer  bool                        // try no zone transfer, which servers log and count
 	Resolvers   []netip.AddrPort            // used to look up names
 	Colo        func(netip.Addr) string     // as in delegation.Facts
@@ -43,7 +43,7 @@ type Survey struct {
 	// Local maps a public address of this host to the one at which to query it, because NAT may not lead back here.
 	Local map[netip.Addr]netip.Addr
 
-	// Exchange sends the queries of AskDelegation and AskHoster, and repeats them if needed. It may be nil.
+	// Exchange sends the queries of the methods whose names begin with Ask, and repeats them if needed. It may be nil.
 	Exchange func(ctx context.Context, to netip.AddrPort, query *dns.Msg) delegation.Reply
 }
 
@@ -75,6 +75,8 @@ func (s *Survey) Run(ctx context.Context) (*delegation.Facts, error) {
 	facts := &delegation.Facts{Zone: s.Zone, Now: time.Now(), Colo: s.Colo}
 	if !s.Undelegated && s.Zone != "." {
 		facts.Parent = s.AskParent(ctx)
+	} else {
+		facts.Parent = s.presentDS(ctx)
 	}
 
 	if s.Site != "" {
@@ -130,6 +132,15 @@ func (s *Survey) Run(ctx context.Context) (*delegation.Facts, error) {
 
 	aliases(facts)
 	return facts, nil
+}
+
+// presentDS returns a parent that has only its DS records, which stay when the name servers change.
+func (s *Survey) presentDS(ctx context.Context) delegation.Parent {
+	ctx, cancel := context.WithTimeout(ctx, longest/4)
+	defer cancel()
+
+	records, err := s.DS(ctx) // the report says that they are not tested
+	return delegation.Parent{DS: records, HasToldDS: err == nil}
 }
 
 // names looks up name servers concurrently.

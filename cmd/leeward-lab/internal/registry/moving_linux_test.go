@@ -107,7 +107,8 @@ func TestMoving(t *testing.T) {
 			delegation += "example NS " + row[1] + ".\n"
 		}
 
-		m.says(t, printedCommand(t, steps, "check --delegation"), "registries would accept this")
+		m.says(t, printedCommand(t, steps, "check --delegation")+" --resolver "+resolver4,
+			`(?s)error +ds +the parent has a DS .*before you change the name servers.*errors 1, `)
 		m.says(t, strings.Replace(printedCommand(t, steps, "check --compare"), "ns.hoster.com", hoster4, 1),
 			`(?s)note: www.example.com. A: steered .* 0 differences, 0 unanswered`)
 		for _, entries := range []string{oldDelegation + addresses, delegation + addresses} { // first without the DS
@@ -205,7 +206,7 @@ func (m *move) init(t *testing.T, name string, flags ...string) (steps string, s
 		stops = append(stops, background(t, m.hosts[row[2]], m.leeward(row[2], "serve")))
 	}
 
-	m.says(t, "status", `(?s)\AOK: no problems.*ns1 .* alive .*ns2 .* alive `)
+	m.says(t, "status", `(?s)\A(OK: no problems|No problem found).*ns1 .* alive .*ns2 .* alive `)
 	return steps, func() {
 		for _, stop := range stops {
 			stop()
