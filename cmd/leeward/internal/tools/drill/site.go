@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
 	"leeward/internal/util"
@@ -20,7 +21,7 @@ type site struct {
 	public    string // the name that visitors use
 	entry     string // the first name on the way that Leeward answers for
 	zone      string // of entry
-	flattened bool   // the DNS hoster answers for public with addresses, which may come from an ALIAS to entry
+	flattened bool   // the DNS hoster answers for public with addresses, which may be those of entry
 
 	policy    dnsserver.ExplainedPolicy
 	ttl       uint32
@@ -151,16 +152,34 @@ func (d *drill) follow(ctx context.Context, s *site) error {
 			return &failure{"cannot ask the DNS hoster of " + bare(name) + ": " + found.Err, otherResolver}
 		}
 
-		// A bare domain cannot have a CNAME, so it may be an ALIAS at the hoster.
-		target := d.steeredFor("www." + name)
-		isUnknown := name == s.public && d.steeredFor(name) == ""
-		mayBeAlias := isUnknown && target != "" && len(found.Addrs) > 0
-		if !mayBeAlias {
+		target := d.flattenedTo(name, found.Addrs)
+		if target == "" || name != s.public {
 			return d.astray(s.public, name, found.Addrs)
 		}
 		name, s.flattened = target, true
 	}
 	return fmt.Errorf("the CNAME records of %s make a loop", bare(s.public))
+}
+
+// flattenedTo returns the steered name that a DNS hoster may follow when it answers with addresses, or "". A bare
+// domain cannot have a CNAME, so it may be an ALIAS to www. A site may be a flattened CNAME if the addresses are its
+// own.
+func (d *drill) flattenedTo(name string, addrs []netip.Addr) string {
+	isOwn := func(addr netip.Addr) bool {
+		return slices.ContainsFunc(d.status.Services, func(v api.Service) bool {
+			return checkedHost(v.Check) == name && v.Address == addr.String()
+		})
+	}
+
+	switch target := d.steeredFor(name); {
+	case len(addrs) == 0:
+		return ""
+	case target == "":
+		return d.steeredFor("www." + name)
+	case slices.ContainsFunc(addrs, isOwn):
+		return target
+	}
+	return ""
 }
 
 const otherResolver = "repeat the drill, perhaps with another resolver: --resolver ADDRESS"
@@ -210,8 +229,8 @@ func (d *drill) astray(public, end string, addrs []netip.Addr) error {
 
 	do := "check the spelling; leeward status lists the steered names"
 	if target := d.steeredFor(public); target != "" {
-		do = "first add the records that leeward status asks for, and wait until this prints an address: dig +short " +
-			target + "\nOnly then, at the DNS hoster, set this record (at Cloudflare: DNS only): " +
+		do = "first add the records that leeward status asks for, and wait until \"dig +short " + bare(target) +
+			"\" prints an address. Only then, at the DNS hoster, set this record (at Cloudflare: DNS only): " +
 			bare(public) + " CNAME " + target
 	}
 	return &failure{bare(public) + " does not lead to Leeward: its DNS hoster has " + has, do}

@@ -150,7 +150,7 @@ func (v *visit) judge() Step {
 	}
 
 	text := fmt.Sprintf("the standby %s does not serve %s: %s", v.standby, v.url, v.atStandby)
-	return Step{Failed, text, "repair the web server there; for certificates, see docs/guides/acme.md"}
+	return Step{Failed, text, "repair the web server there; for certificates, see docs/guides/certificates.md"}
 }
 
 // request requests a URL from an address.

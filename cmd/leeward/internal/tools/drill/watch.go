@@ -93,7 +93,7 @@ func (d *drill) failOver(ctx context.Context, s *site) error {
 func tooShort(s *site, least time.Duration) error {
 	do := "lower its TTL, or use --for " + util.FormatDuration(least)
 	if s.flattened {
-		do = "if it is no ALIAS to " + bare(s.entry) + ", it has no failover. Otherwise " + do
+		do = "unless it is an ALIAS or a flattened CNAME to " + bare(s.entry) + ", it has no failover. Otherwise " + do
 	}
 	text := fmt.Sprintf("the resolver may keep %s for %d s, so the drain is too short", bare(s.public), s.ttl)
 	return &failure{text, do}
@@ -189,7 +189,8 @@ func (w *watch) report(awaited string) {
 			w.add(Failed, do, "a query to %s has failed: %s", o.label, o.failure)
 		case o.took > 0:
 		case o == w.resolver && w.site.flattened:
-			w.add(Failed, "at the DNS hoster, make it an ALIAS to "+bare(w.site.entry)+", or a redirect to www",
+			w.add(Failed, "at the DNS hoster, make it a CNAME or an ALIAS to "+bare(w.site.entry)+
+				". If it is one, repeat the drill with a longer --for",
 				"%s did not follow to %s", bare(o.name), awaited)
 		default:
 			w.add(Failed, "see: leeward status", "%s did not give %s, but %s", o.label, awaited, describe(o.last.Addrs))
