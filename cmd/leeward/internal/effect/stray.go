@@ -4,13 +4,15 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/util"
 	"leeward/zones"
 )
 
-// Stray says how the clients of a steered name do not come to Leeward. The zero value means that nothing shows that.
+// Stray says how the clients of a steered name do not come to Leeward, or that this is not known. The zero value means
+// that they come.
 type Stray struct {
 	Kind  StrayKind
 	Name  string       // that clients use; "": the steered name
@@ -22,27 +24,36 @@ type StrayKind uint8
 
 // The kinds.
 const (
-	NotLive  StrayKind = 1 + iota // the name has never led here, or the owner has accepted that it does not
-	Bypassed                      // clients get their addresses from another server
-	Lost                          // clients get no address
+	NeverTested StrayKind = 1 + iota // no test has had a result
+	Untested                         // the name has worked, but the last test had no result
+	NotLive                          // the name has never led here, or the owner has accepted that it does not
+	Direct                           // the same, but clients get its servers, so its DNS hoster may flatten a CNAME
+	Bypassed                         // clients get their addresses from another server
+	Misled                           // clients get an address that is none of the name's
+	Lost                             // clients get no address
 )
 
-// splitStrays returns a group without the names that stray, and a group for each of those.
+// IsKnown reports whether a test has shown that clients do not get their answers from Leeward.
+func (k StrayKind) IsKnown() bool { return k >= NotLive }
+
+// splitStrays returns a group for each name that is known to stray, and the other names by their kind.
 func (r *Report) splitStrays(g group) (list []group) {
-	rest := g
-	rest.Names = nil
+	var rest [NotLive][]zones.Name
 	for _, name := range g.Names {
-		if stray := r.facts.Strays(g.Origin, name); stray.Kind == 0 {
-			rest.Names = append(rest.Names, name)
-		} else {
+		if stray := r.facts.Strays(g.Origin, name); stray.Kind.IsKnown() {
 			one := g
 			one.Names = []zones.Name{name}
 			list = append(list, r.withStray(one, stray))
+		} else {
+			rest[stray.Kind] = append(rest[stray.Kind], name)
 		}
 	}
 
-	if len(rest.Names) > 0 {
-		list = append(list, rest)
+	for kind, names := range rest {
+		if len(names) > 0 {
+			g.Names, g.stray.Kind = names, StrayKind(kind)
+			list = append(list, g)
+		}
 	}
 	return list
 }
@@ -50,7 +61,7 @@ func (r *Report) splitStrays(g group) (list []group) {
 // withStray corrects a group whose answers do not reach its clients. The first matching row applies:
 //
 //	clients                  its servers                               level
-//	get no address           any                                       down
+//	get none of its own      any                                       down
 //	any                      are down                                  down
 //	have never come here     any                                       unchanged
 //	go elsewhere             fail at all addresses that clients get    down
@@ -67,9 +78,13 @@ func (r *Report) withStray(g group, stray Stray) group {
 	switch {
 	case stray.Kind == Lost:
 		g.level, g.state = api.EffectDown, unresolved
+	case stray.Kind == Misled:
+		g.level, g.state = api.EffectDown, misled
 	case g.level == api.EffectDown:
-	case stray.Kind == NotLive && getOnlyDead: // a hoster that flattens a CNAME may still follow the failover
-		g.state = bypassedInOutage
+	case stray.Kind <= Direct && getOnlyDead: // a hoster that flattens a CNAME may still follow the failover
+		g.state = notFollowed
+	case stray.Kind == Direct:
+		g.state = direct
 	case stray.Kind == NotLive:
 		g.state = notLive
 	case getOnlyDead:
@@ -81,6 +96,52 @@ func (r *Report) withStray(g group, stray Stray) group {
 	}
 	g.on = nil
 	return g
+}
+
+// calmStrays returns the line for groups at the level ok, if it is not known that the clients of all of them come here.
+// Otherwise it returns "".
+func (r *Report) calmStrays(groups []*group) string {
+	if !slices.ContainsFunc(groups, func(g *group) bool { return g.stray.Kind != 0 }) {
+		return ""
+	}
+
+	byState := map[state][]*group{}
+	for _, g := range groups {
+		calm := *g
+		switch {
+		case g.stray.Kind == NotLive:
+		case g.unchecked():
+			calm.state = notChecked
+		case g.stray.Kind == Direct:
+			calm.state = upDirect
+		case g.stray.Kind == 0:
+			calm.state = up
+		default:
+			calm.state = notLookedUp
+		}
+		calm.stray = Stray{Name: g.stray.Name}
+		byState[calm.state] = append(byState[calm.state], &calm)
+	}
+
+	var parts []string
+	for _, s := range []state{notLive, notLookedUp, notChecked, upDirect, up} {
+		e := api.Effect{Level: api.EffectOK}
+		for _, g := range byState[s] {
+			e.Names += len(g.Names)
+		}
+		if e.Names > 0 {
+			parts = append(parts, r.describe(e, byState[s]))
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+// caveat returns the end of a line that calls some groups up, if the way to one of them can no longer be tested.
+func caveat(groups []*group) string {
+	if slices.ContainsFunc(groups, func(g *group) bool { return g.stray.Kind == Untested }) {
+		return " (not tested whether clients find the name)"
+	}
+	return ""
 }
 
 // publicName returns the first name of a group, as its clients use it.

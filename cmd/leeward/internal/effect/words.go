@@ -35,6 +35,14 @@ var (
 		"may be down, because they do not lead to Leeward"})
 	bypassedToDead = state(&[2]string{"does not lead to Leeward, so its clients stay on a server that fails",
 		"do not lead to Leeward, so their clients stay on servers that fail"})
+	misled      = state(&[2]string{"leads to an address that is not yours", "lead to addresses that are not yours"})
+	direct      = state(&[2]string{"gets its address from its DNS hoster", "get their addresses from their DNS hoster"})
+	notFollowed = state(&[2]string{"may be down, because its DNS hoster still gives a server that fails",
+		"may be down, because their DNS hoster still gives a server that fails"})
+	upDirect    = state(&[2]string{"is up, but its failover is not tested", "are up, but their failover is not tested"})
+	notChecked  = state(&[2]string{"is not checked yet", "are not checked yet"})
+	notLookedUp = state(&[2]string{"has working servers, but it is not tested whether clients find it",
+		"have working servers, but it is not tested whether clients find them"})
 
 	onFallback = state(&[2]string{"is now on its fallback", "are now on their fallback"})
 	inPart     = state(&[2]string{"works only in part, on WHERE", "work only in part, on WHERE"})
@@ -156,13 +164,14 @@ func (r *Report) places(list []target) (names []string) {
 // line returns the text of an effect. groups are those at its level.
 func (r *Report) line(e api.Effect, groups []*group) string {
 	if e.Level == api.EffectOK {
-		return r.calmLine(e, groups)
+		return cmp.Or(r.calmStrays(groups), r.calmLine(e, groups))
+	}
+	if e.Level == api.EffectDown {
+		return "DOWN: " + r.describe(e, groups)
 	}
 
-	text := r.describe(e, groups)
+	text := r.describe(e, groups) + caveat(groups)
 	switch e.Level {
-	case api.EffectDown:
-		return "DOWN: " + text
 	case api.EffectMaintenance:
 		return text + r.maintenance(groups)
 	case api.EffectAtRisk:
@@ -269,9 +278,9 @@ func knownIn(set *zones.Set, name string) string {
 // describe names some groups, and says the state that they have in common. Names that do not lead here come first,
 // because the words for mixed states say that all are up.
 func (r *Report) describe(e api.Effect, groups []*group) string {
-	strays := util.Filter(groups, func(g *group) bool { return g.stray.Kind != 0 })
+	strays := util.Filter(groups, func(g *group) bool { return g.stray.Kind.IsKnown() })
 	if len(strays) > 0 && len(strays) < len(groups) && e.Level != api.EffectDown {
-		others := util.Filter(groups, func(g *group) bool { return g.stray.Kind == 0 })
+		others := util.Filter(groups, func(g *group) bool { return !g.stray.Kind.IsKnown() })
 		astray, rest := e, e
 		astray.Names = len(strays) // each has a group of its own
 		rest.Names -= len(strays)
@@ -320,12 +329,12 @@ func (r *Report) allClear(e api.Effect, list []group) string {
 		g := &list[i]
 		main := cmp.Or(g.A, g.AAAA)
 		serving := util.Filter(r.targets(main), func(t target) bool { return !main.Waits(t.run) })
-		if g.stray.Kind == 0 {
+		if !g.stray.Kind.IsKnown() {
 			g.state, g.on = upOn, r.places(serving)
 		}
 		groups = append(groups, g)
 	}
-	return r.describe(e, groups)
+	return r.describe(e, groups) + caveat(groups)
 }
 
 func (r *Report) calmLine(e api.Effect, groups []*group) string {

@@ -11,6 +11,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/dnsserver"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -81,7 +82,11 @@ func (show StatusParts) printFindings(out *Screen, s api.Status) {
 		if slices.ContainsFunc(s.Incidents, func(i api.OpenIncident) bool { return i.Cause.Kind != "operator" }) {
 			text = "OK now; the incident below is still open"
 		}
-		out.Item("", text, Green)
+		colour := Green
+		if slices.ContainsFunc(s.Findings, isUntested) {
+			text, colour = "No problem found, but not all is tested", Normal
+		}
+		out.Item("", text, colour)
 	}
 	if s.Effect.Level == api.EffectOK && s.Names.Total > 0 {
 		out.Item("", s.Effect.Text, Normal)
@@ -115,6 +120,10 @@ func (show StatusParts) printFindings(out *Screen, s api.Status) {
 		out.Item("- ", "if a risk is intended, add its ID to incidents.accept in leeward.yaml, and run "+
 			"leeward reload --config-too. IDs: "+strings.Join(ids, ", "), Normal)
 	}
+}
+
+func isUntested(f api.Finding) bool {
+	return f.Code == trouble.NotTested || f.Code == trouble.Untestable
 }
 
 // notReady is the part of a status that has the risks which clients do not feel yet.

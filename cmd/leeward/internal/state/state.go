@@ -49,6 +49,7 @@ const (
 	privateFile   = "private.json"
 	sessionsFile  = "sessions.json"
 	liveFile      = "live.json"
+	watchedFile   = "watched.json"
 	identityFile  = "identity.json"
 	settingsFile  = "settings.json"
 	socketsFile   = "sockets.json"
@@ -193,6 +194,25 @@ func (d Directory) Live() ([]Live, error) { return load[Live](d, liveFile) }
 
 // KeepLive replaces the stored names that have been live.
 func (d Directory) KeepLive(list []Live) error { return create(d, liveFile, list) }
+
+// Watched is what a node remembers about a zone or a site, besides that it has been live.
+type Watched struct {
+	Name   string `json:"name"`
+	IsSite bool   `json:"site,omitempty"`
+	Target string `json:"target,omitempty"` // the steered name that init or add has written for a site
+
+	Resolved  bool `json:"resolved,omitempty"`  // it has had an address
+	Arrived   bool `json:"arrived,omitempty"`   // it has had the address of one of its servers
+	Flattened bool `json:"flattened,omitempty"` // its DNS hoster has followed a failover
+
+	UntestedSince time.Time `json:"untested_since,omitzero"`
+}
+
+// Watched returns what is stored about zones and sites.
+func (d Directory) Watched() ([]Watched, error) { return load[Watched](d, watchedFile) }
+
+// KeepWatched replaces what is stored about zones and sites.
+func (d Directory) KeepWatched(list []Watched) error { return create(d, watchedFile, list) }
 
 // Serial has the offset on the serial of a zone whose ALIAS records lead outside.
 type Serial struct {

@@ -76,7 +76,7 @@ type Control struct {
 	aliases     atomic.Pointer[aliases]
 	manual      dnsserver.ManualNames
 	unrecorded  atomic.Pointer[map[string]string] // by name: why a failover cannot be recorded; nil: all are
-	step        atomic.Value                      // string: the next step of the set-up
+	step        atomic.Value                      // setupStep: the next step of the set-up
 	weakMu      sync.Mutex                        // locked by WeakPoints, which may take seconds
 
 	// explainMu is locked by Explain if a geo database is configured, because each explanation may read all of it.

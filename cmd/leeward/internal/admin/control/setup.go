@@ -27,8 +27,27 @@ import (
 // Waiting reports whether this is the primary of a new cluster, which no other node has joined yet.
 func (c *Control) Waiting() bool { return c.Setup.Is(state.Waiting) && len(c.Cluster.Members()) == 1 }
 
-// broken begins a step without which resolvers may fail for a whole domain.
-const broken = "the domain has moved here, but its delegation is wrong: "
+// setupStep is what the status says about the set-up.
+type setupStep struct {
+	kind stepKind
+	text string
+}
+
+type stepKind int
+
+const (
+	stepNone   stepKind = iota // there is nothing to do; the text may say why
+	stepNext                   // the owner must act or wait
+	stepBroken                 // the same, and until then resolvers may fail for a whole domain
+	stepLive                   // the set-up is complete
+)
+
+func toDo(text string) setupStep { return setupStep{stepNext, "next step: " + text} }
+
+func nowLive(zone, site string, tested time.Time) setupStep {
+	const format = "%s is live, as tested at %s UTC. To test it again: leeward check --delegation %s --site %[1]s"
+	return setupStep{stepLive, fmt.Sprintf(format, site[:len(site)-1], util.Clock(tested, tested), zone[:len(zone)-1])}
+}
 
 // setupProblems adds the next step after leeward init, and warns of what makes a set-up unsafe.
 func (c *Control) setupProblems(f *api.Findings, level string) {
@@ -38,19 +57,18 @@ func (c *Control) setupProblems(f *api.Findings, level string) {
 			Do("open port %d (UDP and TCP) between the nodes, and run on %s: %s", cl.Listen.Port(), cl.Nodes[1].Name,
 				supervisor.Here().Join)
 	}
-	step, _ := c.step.Load().(string)
+	step, _ := c.step.Load().(setupStep)
 	isOfDelegation := func(r risks.Risk) bool { return delegations.Finds(r.Kind()) }
-	if c.Setup.Is(state.Done) && slices.ContainsFunc(c.Risks.Open(), isOfDelegation) {
-		step = "" // it says that the name is live
-	}
-	if level == api.EffectDown && strings.HasPrefix(step, "next step") {
+	switch {
+	case step.kind == stepLive && slices.ContainsFunc(c.Risks.Open(), isOfDelegation):
+		step.text = ""
+	case step.kind == stepNext && level == api.EffectDown && !isOnlyWayBroken(f):
 		f.Add(trouble.NextStep, trouble.ThisNode, "do not take the next step before a server is up")
+	case step.kind == stepBroken:
+		f.Add(trouble.SetupBroken, trouble.ThisNode, "%s", step.text)
+		step.text = ""
 	}
-	if strings.HasPrefix(step, broken) {
-		f.Add(trouble.SetupBroken, trouble.ThisNode, "%s", step)
-		step = ""
-	}
-	for line := range strings.Lines(step) {
+	for line := range strings.Lines(step.text) {
 		f.Add(trouble.NextStep, trouble.ThisNode, "%s", strings.TrimSpace(line))
 	}
 
@@ -67,6 +85,13 @@ func (c *Control) setupProblems(f *api.Findings, level string) {
 				Do("run there: leeward sync. Or set the same there, and run: leeward reload --config-too")
 		}
 	}
+}
+
+// isOnlyWayBroken reports whether a name is down because clients do not find it, although its servers work.
+func isOnlyWayBroken(f *api.Findings) bool {
+	outages := util.Filter(f.ByLevel(), func(found api.Finding) bool { return found.Level == api.LevelUsers })
+	isOfWay := func(found api.Finding) bool { return delegations.Finds(found.Code) }
+	return len(outages) > 0 && util.Count(outages, isOfWay) == len(outages)
 }
 
 func (c *Control) lacksTarget() bool {
@@ -109,13 +134,14 @@ func (c *Control) FollowSetup(ctx context.Context) error {
 
 	began, working := time.Now(), time.Time{}
 	for c.Setup.Is(state.Joined) && util.Sleep(ctx, min(2*time.Second+time.Since(began)/30, time.Minute)) == nil {
-		step, live := c.nextStep(ctx, &working)
-		if c.step.Store(step); live {
+		step := c.nextStep(ctx, &working)
+		c.step.Store(step)
+		if step.kind == stepLive {
 			_, site, target := siteOf(c.Zones.Served())
 			c.Delegations.Prompt(site)
 			c.Delegations.Prompt(target)
 			enter(state.Done)
-			time.AfterFunc(10*time.Minute, func() { c.step.Store("") })
+			time.AfterFunc(10*time.Minute, func() { c.step.Store(setupStep{}) })
 		}
 	}
 	return nil
@@ -173,11 +199,11 @@ func (c *Control) wrongAddresses(facts *delegation.Facts) (lines string) {
 }
 
 // nextStep tests the delegation. working is the time at which it first worked.
-func (c *Control) nextStep(ctx context.Context, working *time.Time) (step string, live bool) {
+func (c *Control) nextStep(ctx context.Context, working *time.Time) setupStep {
 	set := c.Zones.Served()
 	zone, site, target := siteOf(set)
 	if zone == "" {
-		return "", false
+		return setupStep{}
 	}
 	s := survey.Survey{Zone: zone, Site: site, Resolvers: c.Settings.InForce().Config.Steering.Resolvers,
 		Patience: 2 * time.Second, NoTransfer: true}
@@ -202,44 +228,56 @@ func (c *Control) nextStep(ctx context.Context, working *time.Time) (step string
 		missing += "\n(not tested whether they exist: " + parent.Err + ")"
 	}
 	if missing != "" && site == target {
-		return "next step: test the servers (leeward check --undelegated --delegation " + zone + "). If the domain is in " +
+		return toDo("test the servers (leeward check --undelegated --delegation " + zone + "). If the domain is in " +
 			"use, copy its records (leeward check --compare OLD-SERVER), and keep the old hoster until two days after " +
 			"the change. If it has a DS record, remove that, and wait two days.\n" +
-			"Then enter this glue and only these name servers at the registrar:" + missing, false
+			"Then enter this glue and only these name servers at the registrar:" + missing)
 	} else if missing != "" {
-		return "next step: add these records (at Cloudflare: DNS only) at your DNS hoster:" + missing, false
+		return toDo("add these records (at Cloudflare: DNS only) at your DNS hoster:" + missing)
 	}
 
 	facts, err := s.Run(ctx)
 	if err != nil {
-		return "cannot test the delegation: " + err.Error(), false
+		return setupStep{stepNone, "cannot test the delegation: " + err.Error()}
 	}
 	if wrong := c.wrongAddresses(facts); wrong != "" {
-		return "next step: give the name servers only these addresses (at Cloudflare: DNS only), " +
-			"and wait until resolvers have them:" + wrong, false
+		return toDo("give the name servers only these addresses (at Cloudflare: DNS only), " +
+			"and wait until resolvers have them:" + wrong)
 	}
 
-	lead := "next step: "
-	if site == target {
-		lead = broken
-	}
+	live := c.Delegations.IsFlattened(site)
 	for _, f := range delegation.Judge(facts).Findings {
 		if f.Level == delegation.Error && f.Rule != delegation.RulePublic { // init has warned of private addresses
 			if at := slices.IndexFunc(parent.NS, func(h string) bool { return !slices.Contains(hosts, h) }); at >= 0 {
 				f.Do = "remove the name server " + parent.NS[at] + " from the delegation"
 			}
-			return fmt.Sprintf("%s%s (%s)", lead, f.Do, strings.TrimPrefix(f.Server+": "+f.Text, ": ")), false
+			return stepFor(f, site == target)
 		}
 		live = live || f.Rule == delegation.RuleSite && f.Level == delegation.OK
 	}
 
 	*working = cmp.Or(*working, facts.Now)
-	if safe := working.Add(time.Duration(parent.NegativeTTL) * time.Second); live {
-		return fmt.Sprintf("%s is live, as tested at %s UTC. To test it again: leeward check --delegation %s --site %[1]s",
-			site[:len(site)-1], util.Clock(facts.Now, facts.Now), zone[:len(zone)-1]), true
-	} else if facts.Now.Before(safe) {
-		return "next step: wait until " + util.Clock(safe, facts.Now) + " UTC: resolvers may remember that the zone was missing", false
+	safe := working.Add(time.Duration(parent.NegativeTTL) * time.Second)
+	switch {
+	case live:
+		return nowLive(zone, site, facts.Now)
+	case facts.Now.Before(safe):
+		return toDo("wait until " + util.Clock(safe, facts.Now) +
+			" UTC: resolvers may remember that the zone was missing")
 	}
-	return "next step: change the record at your DNS hoster into this one (at Cloudflare: DNS only). " +
-		"Do not delete it first.\n" + site + " CNAME " + target, false
+	return toDo("change the record at your DNS hoster into this one (at Cloudflare: DNS only). " +
+		"Do not delete it first.\n" + site + " CNAME " + target +
+		"\nIf you have done so, and the hoster flattens it, run: leeward drill " + site[:len(site)-1])
+}
+
+// stepFor returns the step for an error in the delegation. isWhole says that the whole domain depends on it.
+func stepFor(f delegation.Finding, isWhole bool) setupStep {
+	if f.Server != "" {
+		f.Text = f.Server + ": " + f.Text
+	}
+	text := fmt.Sprintf("%s (%s)", f.Do, f.Text)
+	if isWhole {
+		return setupStep{stepBroken, "the domain has moved here, but its delegation is wrong: " + text}
+	}
+	return toDo(text)
 }

@@ -11,6 +11,7 @@ import (
 
 	"leeward/cmd/leeward/internal/serving/hosts"
 	"leeward/internal/util"
+	"leeward/internal/virtual"
 	"leeward/zones/delegation"
 	"leeward/zones/delegation/survey"
 )
@@ -22,9 +23,6 @@ const (
 	memoryTime = 50 * time.Second // how long zones share the answers about parents and name servers
 )
 
-// notPermitted is the error for an address that the guard of probes refuses.
-const notPermitted = "the address is not public, and not in steering.allow_targets"
-
 // client sends one query at a time.
 type client struct {
 	resolvers func() []netip.AddrPort
@@ -33,33 +31,27 @@ type client struct {
 	rested time.Time // when the whole burst is available again
 
 	until    time.Time // when it forgets the following
-	resolved map[dns.Question]delegation.Reply
+	answered map[request]delegation.Reply
 	silent   map[netip.AddrPort]delegation.Reply
-	hosts    map[string]delegation.Name
+}
+
+// request is a question to a server. The address is invalid for resolvers, which share their answers.
+type request struct {
+	to       netip.AddrPort
+	question dns.Question
 }
 
 // begin prepares a test. If fresh is true, the test uses no earlier answers.
 func (c *client) begin(fresh bool) {
 	if now := time.Now(); fresh || now.After(c.until) {
 		c.until = now.Add(memoryTime)
-		c.resolved = map[dns.Question]delegation.Reply{}
+		c.answered = map[request]delegation.Reply{}
 		c.silent = map[netip.AddrPort]delegation.Reply{}
-		c.hosts = map[string]delegation.Name{}
 	}
 }
 
 func (c *client) survey(zone string) *survey.Survey {
 	return &survey.Survey{Zone: zone, Resolvers: c.resolvers(), Exchange: c.exchange}
-}
-
-// askHoster returns the records that a name has at its own DNS hoster.
-func (c *client) askHoster(ctx context.Context, name string) delegation.Name {
-	found, known := c.hosts[name]
-	if !known {
-		found = c.survey("").AskHoster(ctx, name)
-		c.hosts[name] = found
-	}
-	return found
 }
 
 // askSOA asks a name server for the SOA record of a zone.
@@ -76,18 +68,36 @@ func (c *client) isLeeward(ctx context.Context, to netip.AddrPort) bool {
 	return m != nil && len(m.Answer) > 0 && strings.Contains(m.Answer[0].String(), "leeward")
 }
 
-// exchange sends a query. The addresses of all servers but resolvers come from outside, so the guard applies to them.
+// obstacle says why this node cannot send to a name server, or returns "". Its address comes from outside, so the guard
+// applies.
+func (c *client) obstacle(ctx context.Context, to netip.AddrPort) string {
+	switch {
+	case !c.permits(to.Addr()):
+		return "the address is not public, and not in steering.allow_targets"
+	case !virtual.HasRoute(ctx, to):
+		return "this host has no route"
+	}
+	return ""
+}
+
+// exchange sends a query, unless it knows the answer.
 func (c *client) exchange(ctx context.Context, to netip.AddrPort, query *dns.Msg) delegation.Reply {
-	question, toResolver := query.Question[0], query.RecursionDesired && slices.Contains(c.resolvers(), to)
-	isShared := toResolver && !query.CheckingDisabled
-	if !toResolver && !c.permits(to.Addr()) {
-		return delegation.Reply{Err: notPermitted}
+	key := request{to, query.Question[0]}
+	toResolver := query.RecursionDesired && slices.Contains(c.resolvers(), to)
+	if toResolver {
+		key.to = netip.AddrPort{}
 	}
-	if reply, known := c.resolved[question]; known && isShared {
+	if reply, known := c.answered[key]; known && !query.CheckingDisabled {
 		return reply
 	}
-	if reply, known := c.silent[to]; known {
-		return reply
+
+	if !toResolver {
+		if reply, known := c.silent[to]; known {
+			return reply
+		}
+		if why := c.obstacle(ctx, to); why != "" {
+			return delegation.Reply{Err: why}
+		}
 	}
 
 	for range tries {
@@ -98,15 +108,16 @@ func (c *client) exchange(ctx context.Context, to netip.AddrPort, query *dns.Msg
 		}
 
 		reply := delegation.Reply{Msg: msg, From: to}
-		if isShared && (msg.Rcode == dns.RcodeSuccess || msg.Rcode == dns.RcodeNameError) {
-			c.resolved[question] = reply
+		if !query.CheckingDisabled && (msg.Rcode == dns.RcodeSuccess || msg.Rcode == dns.RcodeNameError) {
+			c.answered[key] = reply
 		}
 		return reply
 	}
 
-	// A resolver that is silent about one name may only wait for the servers of that name.
+	// A resolver that is silent about one name may only wait for its servers, and some hosters drop only queries for
+	// DS.
 	reply := delegation.Reply{Err: "no answer"}
-	if !toResolver && ctx.Err() == nil {
+	if !toResolver && key.question.Qtype != dns.TypeDS && ctx.Err() == nil {
 		c.silent[to] = reply
 	}
 	return reply

@@ -49,6 +49,27 @@ func (t *test) withoutHoster(ctx context.Context, name, why string) *result {
 	return &result{stray: effect.Lost, faults: []fault{f}}
 }
 
+// withoutDomain returns the result for a name without records if its top-level domain lacks the domain above it.
+// Otherwise it returns nil.
+func (t *test) withoutDomain(ctx context.Context, name string) *result {
+	labels := dns.Split(name)
+	if len(labels) <= 2 {
+		return nil
+	}
+	domain := name[labels[len(labels)-2]:]
+	if m := t.resolveSOA(ctx, domain, false); m == nil || m.Rcode != dns.RcodeNameError {
+		return nil
+	}
+
+	return &result{stray: effect.Lost, faults: []fault{{
+		kind:     trouble.Domain,
+		subject:  bare(domain),
+		text:     "the registry does not have the domain " + bare(domain),
+		do:       "at the registrar, renew the domain, and see that it has name servers and is not on hold",
+		isOutage: true,
+	}}}
+}
+
 // resolveSOA returns the first response of a resolver, or nil.
 func (t *test) resolveSOA(ctx context.Context, name string, unchecked bool) *dns.Msg {
 	query := new(dns.Msg).SetQuestion(name, dns.TypeSOA)
@@ -74,7 +95,7 @@ func (t *test) isRefused(ctx context.Context, domain string) bool {
 	for _, host := range parent.NS[:min(len(parent.NS), mostServers)] {
 		addrs := parent.Glue[host]
 		if len(addrs) == 0 {
-			addrs = t.askHoster(ctx, host).Addrs
+			addrs = t.survey("").AskHoster(ctx, host).Addrs
 		}
 
 		refuses := false

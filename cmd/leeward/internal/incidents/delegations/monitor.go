@@ -1,6 +1,7 @@
 package delegations
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -19,6 +20,7 @@ import (
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/cmd/leeward/internal/incidents/risks"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/dnsserver"
 	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
@@ -35,6 +37,8 @@ const (
 
 // Options are the values and functions of the node that a Monitor uses.
 type Options struct {
+	Node       string
+	View       func() *dnsserver.View
 	Zones      func() *zones.Set // with their keys; nil: the node has not started
 	IsPrivate  func(zones.Name) bool
 	OfCustomer func(zones.Name) bool
@@ -58,43 +62,38 @@ type Monitor struct {
 
 	mu sync.Mutex
 	knowledge
-	right    map[string]bool // the name servers that have once had only right addresses
-	schedule map[subject]*appointment
-	unsaved  bool
-	outdated bool // the summary
+	flattened map[subject]flattening // the sites whose DNS hoster gives their own addresses
+	schedule  map[subject]*appointment
+	mayForget bool // the plan was made when the node had all its zones
+	isPlanOld bool // it has a site that was released
+	unsaved   bool
+	outdated  bool // the summary
 }
 
 // appointment is the next test of a subject.
 type appointment struct {
 	due, last time.Time
 	fresh     bool // it must use no earlier answers
-	suspect   bool // the last test has found a new outage
+	suspect   bool // the last test has found that an outage begins or ends
 }
 
 // NewMonitor returns a monitor that knows which names have been live. It starts nothing.
 func NewMonitor(o Options) *Monitor {
-	m := &Monitor{opts: o, right: map[string]bool{}, schedule: map[subject]*appointment{}}
-	m.knowledge = knowledge{
-		plan:       &plan{},
-		results:    map[subject]*result{},
-		untested:   map[subject]string{},
-		live:       map[subject]string{},
-		isFromInit: o.Cluster.IsFromInit(),
-	}
-	m.summary.Store(&summary{})
-
-	saved, err := o.State.Live()
+	kept, err := loadMemory(o.State)
 	if err != nil {
 		o.Logger.Warn("cannot load which names have been live: a delegation that is broken now is not notified",
 			"error", err)
 	}
-	for _, l := range saved {
-		if l.Kind == state.LiveServer {
-			m.right[l.Name] = true
-		} else {
-			m.live[subject{l.Name, l.Kind == state.LiveSite}] = l.Target
-		}
+
+	m := &Monitor{opts: o, flattened: map[subject]flattening{}, schedule: map[subject]*appointment{}}
+	m.knowledge = knowledge{
+		plan:       &plan{},
+		memory:     kept,
+		results:    map[subject]*result{},
+		untested:   map[subject]string{},
+		isFromInit: o.Cluster.IsFromInit(),
 	}
+	m.summary.Store(&summary{})
 	return m
 }
 
@@ -110,6 +109,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 	for now := range util.Every(ctx, tick) {
 		if !now.Before(nextPlan) {
 			m.replan(now.Sub(began) > testEvery)
+			m.followAnswers()
 			nextPlan = now.Add(100 * time.Since(now))
 		}
 		seen = m.followTrouble(seen)
@@ -131,7 +131,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 func (m *Monitor) replan(mayForget bool) {
 	set := m.opts.Zones()
 	m.mu.Lock()
-	isCurrent := set == m.zones
+	isCurrent := set == m.zones && mayForget == m.mayForget && !m.isPlanOld
 	m.mu.Unlock()
 	if set == nil || isCurrent || len(m.opts.Resolvers()) == 0 {
 		return
@@ -140,23 +140,45 @@ func (m *Monitor) replan(mayForget bool) {
 	p := newPlan(set, m.opts.IsPrivate, m.opts.OfCustomer)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	p.addDropped(m.memory, m.opts.IsPrivate)
 
 	next := map[subject]*appointment{}
 	for _, s := range slices.Concat(p.urgent, p.others) {
-		if next[s] = m.schedule[s]; next[s] == nil {
-			next[s] = &appointment{}
+		next[s] = cmp.Or(m.schedule[s], &appointment{})
+		if s.isSite && !slices.Equal(p.steered[s.name], m.steered[s.name]) { // its records have come or gone
+			next[s].due = time.Time{}
 		}
 	}
 	m.plan, m.schedule = p, next
-	m.outdated = true
+	m.mayForget, m.isPlanOld, m.outdated = mayForget, false, true
 
-	maps.DeleteFunc(m.results, func(s subject, _ *result) bool { return next[s] == nil })
-	maps.DeleteFunc(m.untested, func(s subject, _ string) bool { return next[s] == nil })
+	isGone := func(s subject) bool { return next[s] == nil }
+	maps.DeleteFunc(m.results, func(s subject, _ *result) bool { return isGone(s) })
+	maps.DeleteFunc(m.untested, func(s subject, _ string) bool { return isGone(s) })
+	maps.DeleteFunc(m.flattened, func(s subject, _ flattening) bool { return isGone(s) })
 	if mayForget {
-		known := len(m.live)
-		maps.DeleteFunc(m.live, func(s subject, _ string) bool { return next[s] == nil })
-		m.unsaved = m.unsaved || len(m.live) < known
+		known := m.size()
+		m.forget(isGone)
+		m.unsaved = m.unsaved || m.size() < known
 	}
+}
+
+// followAnswers asks for a test of each site whose DNS hoster may flatten a CNAME, if this node's answer has changed.
+func (m *Monitor) followAnswers() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for s, f := range m.flattened {
+		if given := m.offerFor(s).given; !slices.Equal(given, f.given) {
+			f.given = given
+			m.flattened[s] = f
+			m.schedule[s].due, m.schedule[s].fresh = time.Time{}, true
+		}
+	}
+}
+
+// offerFor returns what this node answers for the target of a site. The caller has the lock.
+func (m *Monitor) offerFor(site subject) offer {
+	return offerOf(m.opts.View(), cmp.Or(m.targets[site.name], m.knownTarget(site)))
 }
 
 // followTrouble asks for tests of the names in new incidents, and in new risks. Those of other nodes must be confirmed,
@@ -253,28 +275,28 @@ func (m *Monitor) test(ctx context.Context, c *client, p *plan, s subject, fresh
 
 	c.begin(fresh)
 	t := &test{client: c, plan: p, nodes: m.opts.Nodes(), isPrivate: m.opts.IsPrivate}
-	t.wasLive = func(s subject) bool { _, was := m.targetOf(s); return was }
+	t.wasLive = m.hasBeenLive
+	t.node, t.asksAll = m.opts.Node, slices.Contains(p.urgent, s)
 	t.wasRight, t.isNotified = m.wasRight, m.opts.IsNotified
 	if m.opts.Cluster != nil {
 		t.listed = m.opts.Cluster.Nodes
 	}
 
-	if s.isSite {
-		was, _ := m.targetOf(s)
-		return t.site(ctx, s.name, was)
-	}
-
 	m.mu.Lock()
 	t.before = m.results[s]
+	target := m.knownTarget(s)
 	m.mu.Unlock()
+
+	if s.isSite {
+		return t.site(ctx, s.name, target)
+	}
 	return t.zone(ctx, s.name)
 }
 
-func (m *Monitor) targetOf(s subject) (target string, wasLive bool) {
+func (m *Monitor) hasBeenLive(s subject) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	target, wasLive = m.live[s]
-	return target, wasLive
+	return m.wasLive(s)
 }
 
 func (m *Monitor) wasRight(host string) bool {
@@ -285,11 +307,15 @@ func (m *Monitor) wasRight(host string) bool {
 
 // record stores a result, and schedules the next test. The first matching row applies:
 //
-//	the test has found                                  the result    next test
-//	nothing                                             stays         soon, for a steered zone or a site that was live
-//	a new outage of the operator, for the first time    stays         after confirmAfter
-//	a fault or a lag of the operator                    changes       soon
-//	anything else                                       changes       after testEvery
+//	the test has found                                                  the result    next test
+//	nothing                                                             stays         soon, if steered and in use or
+//
+// expected
+//
+//	that an outage of the operator begins or ends, for the first time   stays         after confirmAfter
+//	a DNS hoster that may be about to follow a failover                 changes       after confirmAfter
+//	a fault or a lag of the operator, or that a set-up goes on          changes       soon
+//	anything else                                                       changes       after testEvery
 func (m *Monitor) record(s subject, r *result) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -298,43 +324,125 @@ func (m *Monitor) record(s subject, r *result) {
 		return
 	}
 
-	wait, wasSuspect := testEvery, a.suspect
-	matters := (r.live || m.wasLive(s)) && !m.customers[s]
-	*a = appointment{last: time.Now()}
+	now, wait, wasSuspect := time.Now(), testEvery, a.suspect
+	if r.untested != "" && s.isSite && m.steered[s.name] == nil && m.isOverdue(s, now) {
+		r = &result{isReleased: true} // its domain may have gone with it
+	}
+
+	isAwaited := m.isExpected(s) && !m.wasLive(s) && !m.customers[s]
+	matters := isAwaited || ((r.pointsHere() || m.wasLive(s)) && !m.customers[s])
+	mayWake := matters && (m.counts(s, r) || !s.isSite)
+	*a = appointment{last: now}
 
 	switch {
 	case r.untested != "":
 		if matters && slices.Contains(m.urgent, s) {
 			wait = retestAfter
 		}
-	case matters && r.hasOutage() && !m.results[s].hasOutage() && !wasSuspect:
+	case mayWake && r.hasOutage() != m.results[s].hasOutage() && !wasSuspect:
 		wait = confirmAfter
 		a.suspect, a.fresh = true, true
 	default:
-		if matters && len(r.faults)+len(r.lags) > 0 {
+		r = m.withFlattening(s, r, now)
+		m.store(s, r)
+		if m.flattened[s].isAwaited(now) {
+			wait, a.fresh = confirmAfter, true
+		} else if matters && (len(r.faults)+len(r.lags) > 0 || (isAwaited && !m.wasLive(s))) {
 			wait = retestAfter
 		}
-		m.outdated = m.outdated || !reflect.DeepEqual(m.results[s], r)
-		m.results[s] = r
-		m.remember(s, r)
 	}
 
-	a.due = a.last.Add(wait)
-	m.outdated = m.outdated || m.untested[s] != r.untested
-	m.untested[s] = r.untested
+	a.due = now.Add(wait)
+	m.noteUntested(s, r.untested, now)
 }
 
-// remember records the live subjects and the right name servers. The caller has the lock.
+// withFlattening returns the result of a site as live if its DNS hoster is known to follow Leeward. The caller has the
+// lock.
+func (m *Monitor) withFlattening(s subject, r *result, now time.Time) *result {
+	w := m.watched[s]
+	switch {
+	case r.isDirect:
+		f := m.flattened[s]
+		f.isShown = w.Flattened
+		m.flattened[s] = f.after(r.addrs, m.offerFor(s), now)
+		w.Flattened = m.flattened[s].isShown
+	case r.stray == effect.Lost: // a flattened CNAME fails with its target
+		delete(m.flattened, s)
+	default:
+		delete(m.flattened, s)
+		w.Flattened = false
+	}
+	m.watch(s, w)
+
+	if r.isDirect && w.Flattened {
+		return &result{live: true, target: cmp.Or(m.targets[s.name], m.knownTarget(s))}
+	}
+	return r
+}
+
+// store makes a result the last one. The caller has the lock.
+func (m *Monitor) store(s subject, r *result) {
+	before := m.results[s]
+	m.outdated = m.outdated || !reflect.DeepEqual(before, r)
+	m.results[s] = r
+
+	// Clients now depend on the zone, so what it lacked earlier in the set-up must not count.
+	zone := m.zoneOf(cmp.Or(r.target, m.knownTarget(s)))
+	isNewlyUsed := r.pointsHere() && before != nil && !before.pointsHere()
+	if old := m.results[zone]; isNewlyUsed && old != nil && old.stray != 0 && !m.wasLive(zone) {
+		delete(m.results, zone)
+		*m.schedule[zone] = appointment{fresh: true}
+	}
+	m.remember(s, r)
+}
+
+// remember records what has worked. The caller has the lock.
 func (m *Monitor) remember(s subject, r *result) {
-	if target, was := m.live[s]; r.live && (!was || target != r.target) {
+	if r.isReleased {
+		m.forget(func(other subject) bool { return other == s })
+		m.unsaved, m.isPlanOld = true, true
+		return
+	}
+
+	zone := m.zoneOf(r.target)
+	isReachable := !m.hasSites[zone.name] || m.wasLive(zone)
+	if target, was := m.live[s]; r.live && isReachable && (!was || target != r.target) {
 		m.live[s] = r.target
-		m.unsaved = true
+		m.unsaved, m.outdated = true, true
+	}
+
+	if w := m.watched[s]; s.isSite && m.isExpected(s) {
+		w.Target = m.targets[s.name]
+		w.Resolved, w.Arrived = w.Resolved || len(r.addrs) > 0, w.Arrived || r.isDirect
+		m.watch(s, w)
 	}
 	for _, host := range r.right {
 		if !m.right[host] && !m.customers[s] {
 			m.right[host] = true
 			m.unsaved = true
 		}
+	}
+}
+
+// noteUntested records why the last test had no result, and since when. why may be "". The caller has the lock.
+func (m *Monitor) noteUntested(s subject, why string, now time.Time) {
+	w := m.watched[s]
+	if why == "" {
+		w.UntestedSince = time.Time{}
+	} else if w.UntestedSince.IsZero() && m.hasWorked(s) && slices.Contains(m.urgent, s) {
+		w.UntestedSince = now.UTC()
+	}
+	m.watch(s, w)
+
+	m.outdated = m.outdated || m.untested[s] != why || m.isOverdue(s, now)
+	m.untested[s] = why
+}
+
+// watch replaces what is remembered about a subject. The caller has the lock.
+func (m *Monitor) watch(s subject, w state.Watched) {
+	if w != m.watched[s] {
+		m.watched[s] = w
+		m.unsaved, m.outdated = true, true
 	}
 }
 
@@ -347,7 +455,7 @@ func (m *Monitor) publish() {
 
 	m.listed, m.accepts = listed, m.opts.Risks.Acceptance()
 	m.outdated = false
-	after := m.summarize()
+	after := m.summarize(time.Now())
 	if before := m.summary.Swap(after); !slices.Equal(before.faults, after.faults) {
 		m.opts.Risks.Poke()
 	}
@@ -360,29 +468,18 @@ func (m *Monitor) save() time.Duration {
 		m.mu.Unlock()
 		return 0
 	}
-	var list []state.Live
-	for s, target := range m.live {
-		kind := state.LiveZone
-		if s.isSite {
-			kind = state.LiveSite
-		}
-		list = append(list, state.Live{Kind: kind, Name: s.name, Target: target})
-	}
-	for host := range m.right {
-		list = append(list, state.Live{Kind: state.LiveServer, Name: host})
-	}
+	kept := m.clone()
 	m.unsaved = false
 	m.mu.Unlock()
 
-	slices.SortFunc(list, func(a, b state.Live) int { return strings.Compare(a.Kind+a.Name, b.Kind+b.Name) })
-	if err := m.opts.State.KeepLive(list); err != nil {
+	if err := kept.save(m.opts.State); err != nil {
 		m.opts.Logger.Warn("cannot save which names have been live", "error", err)
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.unsaved = true
 		return testEvery
 	}
-	return time.Duration(len(list)) * 10 * time.Millisecond
+	return time.Duration(kept.size()) * 10 * time.Millisecond
 }
 
 // Problems adds the faults, and says which risks have not been tested since the start. inSetup says that the status
@@ -392,7 +489,7 @@ func (m *Monitor) Problems(f *api.Findings, inSetup bool) {
 	defer m.mu.Unlock()
 
 	m.publish() // a result without its summary would end a risk
-	m.summary.Load().report(f, inSetup)
+	m.summary.Load().report(f, m.opts.Node, inSetup)
 	for _, r := range m.listed {
 		if m.lacksResult(r) {
 			f.Untested(r.Kind(), r.Subject())
@@ -411,6 +508,8 @@ func (m *Monitor) lacksResult(r risks.Risk) bool {
 		return false
 	case m.zones == nil:
 		return len(m.opts.Resolvers()) > 0
+	case kind == trouble.Untestable:
+		return slices.ContainsFunc(m.urgent, func(s subject) bool { return lacks(s) && m.untested[s] == "" })
 	case kind == trouble.Domain:
 		isBelow := func(s subject) bool { return dns.IsSubDomain(name, s.name) && lacks(s) }
 		return slices.ContainsFunc(m.urgent, isBelow) || slices.ContainsFunc(m.others, isBelow)
@@ -426,6 +525,13 @@ func (m *Monitor) lacksResult(r risks.Risk) bool {
 
 func hasRight(host string) func(*result) bool {
 	return func(r *result) bool { return slices.Contains(r.right, host) && len(r.lags) == 0 }
+}
+
+// IsFlattened reports whether the DNS hoster of a site answers with addresses, and has followed a failover.
+func (m *Monitor) IsFlattened(site string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.watched[subject{site, true}].Flattened
 }
 
 // Strays returns a function that says how a steered name does not lead here, or nil if all do.

@@ -1,9 +1,11 @@
 package delegations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/miekg/dns"
 
@@ -11,56 +13,187 @@ import (
 	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/zones"
+	"leeward/zones/delegation/survey"
 )
 
-// site follows the CNAME records of a site, each at its own DNS hoster. was is the name to which the site has led, or
-// "". The first matching row applies:
-//
-//	the chain ends                                clients         fault
-//	at a name with addresses in a served zone     come here       none
-//	at other addresses                            go elsewhere    cname
-//	at a name without addresses, or in a loop     fail            site
+// mostLookups limits the names for which one test of a site asks hosters, because each server may have another CNAME.
+const mostLookups = 2 * zones.MaxChain
+
+// visit is one test of a site.
+type visit struct {
+	*test
+	site    string
+	target  string       // the name in a served zone to which it should lead; "": not known
+	own     []netip.Addr // the addresses of target; empty: not known
+	lookups int
+}
+
+// site looks a site up as resolvers do. was is its former target, or "". If no check asks for the site any more, only
+// a fault on our side counts.
 func (t *test) site(ctx context.Context, site, was string) *result {
-	do := fmt.Sprintf("at the DNS hoster, change the record into this one (at Cloudflare: DNS only): %s CNAME %s",
-		bare(site), was)
-	lost := func(format string, args ...any) *result {
-		f := fault{kind: trouble.SiteLost, subject: bare(site), text: fmt.Sprintf(format, args...), do: do,
-			isOutage: true}
-		return &result{stray: effect.Lost, faults: []fault{f}}
+	v := &visit{test: t, site: site, target: cmp.Or(t.targets[site], was)}
+	v.own = t.addressesAt(v.target)
+	r := v.follow(ctx, []string{site})
+
+	isDropped := t.steered[site] == nil
+	if isDropped && r.stray != 0 && !r.isOurs {
+		return &result{isReleased: true}
+	}
+	return r
+}
+
+// follow goes on from the last name in a chain of CNAME records, at each server of its DNS hoster. The first matching
+// row applies:
+//
+//	the chain ends                                         clients            fault
+//	in a served zone, at a name without addresses          fail               site
+//	there, at addresses that are not the site's            are misled         cname
+//	there, at any other name                               come here          none
+//	in a loop                                              fail               site
+//	at a target whose zone is gone, without addresses      fail               site
+//	at a name without addresses                            fail               site
+//	at an address that is not the site's                   are misled         cname
+//	at other addresses                                     have no failover   cname
+func (v *visit) follow(ctx context.Context, chain []string) *result {
+	name := chain[len(chain)-1]
+
+	// The zone of the site itself may be a copy that is not in use.
+	zone := v.zoneOf(name)
+	if zone.name != "" && (name != v.site || v.wasLive(zone)) {
+		return v.endsInZone(name, zone)
 	}
 
-	name := site
-	for range zones.MaxChain {
-		// The zone of the site itself may be a copy that is not in use.
-		z := t.zones.Find([]byte(wire(name)), dns.TypeA)
-		if z != nil && (name != site || t.wasLive(subject{name: z.Origin().Lower().String()})) {
-			if z.Unready() != "" || hasAddresses(z, wire(name)) {
-				return &result{live: true, target: name}
-			}
-			r := lost("its CNAME leads to %s, which the zone does not have", bare(name))
-			r.faults[0].do = "put that name back into the zone, or correct the CNAME at the DNS hoster"
-			return r
-		}
-		if t.isPrivate(wire(name)) {
-			return &result{untested: "it leads into a private zone"}
-		}
-
-		switch found := t.askHoster(ctx, name); {
-		case found.Err != "":
-			return t.withoutHoster(ctx, name, found.Err)
-		case found.Alias != "":
-			name = found.Alias
-		case len(found.Addrs) > 0:
-			f := fault{kind: trouble.CNAME, subject: bare(site), text: bypassText(site, name, found.Addrs), do: do}
-			f.do += " If the hoster only flattens that record, accept this risk"
-			return &result{stray: effect.Bypassed, faults: []fault{f}, addrs: found.Addrs}
-		case name == site:
-			return lost("its DNS hoster has no record for it")
-		default:
-			return lost("its CNAME leads to %s, which has no address", bare(name))
-		}
+	v.lookups++
+	switch {
+	case v.isPrivate(wire(name)):
+		return &result{untested: "it leads into a private zone"}
+	case len(chain) > zones.MaxChain || slices.Contains(chain[:len(chain)-1], name):
+		return v.dangles("its CNAME records make a loop, or a chain that is too long")
+	case v.lookups > mostLookups:
+		return &result{untested: "it has too many CNAME records"}
 	}
-	return lost("its CNAME records make a loop, or a chain that is too long")
+
+	answers := v.survey("").AskHosters(ctx, name)
+	if name == v.target && name != v.site && !slices.ContainsFunc(answers, hasRecord) {
+		r := v.lost("its CNAME leads to %s, and Leeward no longer has that zone", bare(name))
+		r.faults[0].do = "put the zone back, or change the record at the DNS hoster"
+		r.isOurs = true
+		return r
+	}
+
+	var results []*result
+	byAlias := map[string]*result{}
+	for _, a := range answers {
+		if a.Alias == "" {
+			results = append(results, v.endsAtHoster(ctx, a))
+			continue
+		}
+		if byAlias[a.Alias] == nil {
+			byAlias[a.Alias] = v.follow(ctx, append(slices.Clip(chain), a.Alias))
+		}
+		results = append(results, byAlias[a.Alias])
+	}
+	return worstOf(results, util.Map(answers, func(a survey.Answer) string { return a.Server.String() }))
+}
+
+func hasRecord(a survey.Answer) bool { return a.Alias != "" || len(a.Addrs) > 0 }
+
+func (v *visit) endsInZone(name string, zone subject) *result {
+	z := v.zones.Zone(wire(zone.name))
+	if z.Unready() != "" {
+		return &result{live: true, target: name}
+	}
+
+	var r *result
+	addrs := v.addressesAt(name)
+	switch {
+	case !hasAddresses(z, wire(name)):
+		r = v.lost("its CNAME leads to %s, which the zone does not have", bare(name))
+		r.faults[0].do = "put that name back into the zone, or correct the CNAME at the DNS hoster"
+	case len(addrs) > 0 && len(foreignAmong(addrs, v.own)) == len(addrs):
+		r = v.elsewhere(name, addrs)
+	default:
+		return &result{live: true, target: name}
+	}
+
+	r.isOurs = name == v.target || v.hasSites[zone.name] || v.wasLive(zone)
+	return r
+}
+
+// endsAtHoster returns the result for an answer without a CNAME.
+func (v *visit) endsAtHoster(ctx context.Context, a survey.Answer) *result {
+	switch {
+	case a.Err != "":
+		r := v.withoutHoster(ctx, a.Host, a.Err)
+		if r.untested != "" && a.Fails {
+			return v.lost("the DNS hoster answers SERVFAIL for %s", bare(a.Host))
+		}
+		return r
+	case len(a.Addrs) > 0:
+		return v.elsewhere(a.Host, a.Addrs)
+	case a.Host != v.site:
+		return v.dangles(fmt.Sprintf("its CNAME leads to %s, which has no address", bare(a.Host)))
+	}
+	return cmp.Or(v.withoutDomain(ctx, v.site), v.lost("its DNS hoster has no record for it"))
+}
+
+func (v *visit) lost(format string, args ...any) *result {
+	f := fault{kind: trouble.SiteLost, subject: bare(v.site), text: fmt.Sprintf(format, args...), do: v.repair()}
+	f.isOutage = true
+	return &result{stray: effect.Lost, faults: []fault{f}}
+}
+
+// dangles returns the result for a CNAME that leads nowhere.
+func (v *visit) dangles(text string) *result {
+	r := v.lost("%s", text)
+	r.isMistake = true
+	return r
+}
+
+// elsewhere returns the result for a chain that ends at some addresses, and not at the target.
+func (v *visit) elsewhere(end string, addrs []netip.Addr) *result {
+	site := bare(v.site)
+	f := fault{kind: trouble.CNAME, subject: site, do: v.repair()}
+	r := &result{stray: effect.Bypassed, addrs: addrs}
+	has := "the address " + addresses(addrs) + " in place of the CNAME"
+	if end != v.site {
+		has = "a CNAME that leads to " + bare(end)
+	}
+
+	if foreign := foreignAmong(addrs, v.own); len(foreign) > 0 {
+		r.stray, f.isOutage = effect.Misled, true
+		f.text = fmt.Sprintf("its DNS hoster has %s, and %s is none of its servers", has, addresses(foreign))
+		f.do += fmt.Sprintf(" If a CDN serves it, add %s to incidents.accept. If it has moved, run: leeward remove %s",
+			f.id(), site)
+	} else {
+		r.isDirect = len(v.own) > 0
+		f.text = fmt.Sprintf("%s no longer leads to Leeward, so it has no failover: its DNS hoster has %s", site, has)
+		f.do += " If the hoster flattens that record, show it: leeward drill " + site
+	}
+
+	r.faults = []fault{f}
+	return r
+}
+
+func (v *visit) repair() string {
+	return fmt.Sprintf("at the DNS hoster, change the record into this one (at Cloudflare: DNS only): %s CNAME %s",
+		bare(v.site), v.target)
+}
+
+// foreignAmong returns the addresses that are known to be none of a name's own. Its servers may have addresses of a
+// family that the zone lacks, so these count only if there are no others.
+func foreignAmong(addrs, own []netip.Addr) []netip.Addr {
+	if len(own) == 0 {
+		return nil
+	}
+
+	inFamily := util.Filter(addrs, func(addr netip.Addr) bool {
+		return slices.ContainsFunc(own, func(o netip.Addr) bool { return o.Is4() == addr.Is4() })
+	})
+	if len(inFamily) == 0 {
+		return addrs
+	}
+	return util.Filter(inFamily, func(addr netip.Addr) bool { return !slices.Contains(own, addr) })
 }
 
 func hasAddresses(z *zones.Zone, name zones.Name) bool {
@@ -71,10 +204,4 @@ func hasAddresses(z *zones.Zone, name zones.Name) bool {
 	return has(dns.TypeA) || has(dns.TypeAAAA) || z.SetAt(name, zones.TypeALIAS) != nil
 }
 
-func bypassText(site, end string, addrs []netip.Addr) string {
-	has := "the address " + series(util.Map(addrs, netip.Addr.String)) + " in place of the CNAME"
-	if end != site {
-		has = "a CNAME that leads to " + bare(end)
-	}
-	return fmt.Sprintf("%s no longer leads to Leeward, so it has no failover: its DNS hoster has %s", bare(site), has)
-}
+func addresses(addrs []netip.Addr) string { return series(util.Map(addrs, netip.Addr.String)) }

@@ -3,23 +3,31 @@
 //
 //	subjects.go    which zones and sites are tested
 //	client.go      sends the queries, at a limited rate
+//	result.go      what a test finds, and the worst of that among the servers of a DNS hoster
 //	zone.go        tests a zone
+//	strangers.go   asks the other servers to which its parent sends resolvers
 //	site.go        tests a site
+//	flattening.go  tells a flattened CNAME from an A record
 //	domain.go      tests the domain above them, if resolvers fail on it
+//	memory.go      keeps what has worked
 //	summary.go     turns all results into risks, and says which names no longer lead here
-//	monitor.go     runs the tests, and remembers the names that have been live
+//	monitor.go     runs the tests
 //
 // A site is a name outside the zone that clients use, such as www.example.com for www.leeward.example.com. Only the URL
 // of a check shows it, and that may as well name any other host. So a fault counts only for a zone or a site that has
-// once been live, which means that it has led here.
+// once been live, which means that it has led here. But the sites of leeward init and add are known by the names of
+// their targets, and are watched from the start.
 package delegations
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/internal/util"
@@ -41,6 +49,7 @@ type plan struct {
 
 	customers map[subject]bool
 	steered   map[string][]zones.Name // by site: the names whose checks ask for it
+	targets   map[string]string       // by site of init or add: its steered name
 	hasSites  map[string]bool         // by zone: it exists only as the target of CNAMEs, as leeward init writes it
 }
 
@@ -50,6 +59,7 @@ func newPlan(set *zones.Set, isPrivate, ofCustomer func(zones.Name) bool) *plan 
 		zones:     set,
 		customers: map[subject]bool{},
 		steered:   map[string][]zones.Name{},
+		targets:   map[string]string{},
 		hasSites:  map[string]bool{},
 	}
 	isPublic := func(name zones.Name) bool { return !isPrivate(name) && !isLocal(name.String()) }
@@ -99,9 +109,57 @@ func (p *plan) addSites(z *zones.Zone, isPublic func(zones.Name) bool) {
 		}
 		p.steered[name] = util.AppendNew(p.steered[name], owner)
 		if standsFor(owner, name) {
+			p.targets[name] = owner.String()
 			p.hasSites[z.Origin().Lower().String()] = true
 		}
 	}
+}
+
+// addDropped adds the known sites for which no check asks any more. Their records may be lost, so they
+// are watched for as long as they lead here.
+func (p *plan) addDropped(m memory, isPrivate func(zones.Name) bool) {
+	for _, s := range util.Unique(slices.Collect(maps.Keys(m.live)), slices.Collect(maps.Keys(m.watched))) {
+		target := m.knownTarget(s)
+		if s.isSite && p.steered[s.name] == nil && !isPrivate(wire(s.name)) && !isPrivate(wire(target)) {
+			p.urgent = append(p.urgent, s)
+		}
+	}
+	isSite := func(s subject) bool { return s.isSite }
+	if first := slices.IndexFunc(p.urgent, isSite); first >= 0 {
+		slices.SortFunc(p.urgent[first:], func(a, b subject) int { return cmp.Compare(a.name, b.name) })
+	}
+}
+
+// zoneOf returns the served zone that has a name.
+func (p *plan) zoneOf(name string) subject {
+	if z := p.zones.Find([]byte(wire(name)), dns.TypeA); name != "" && z != nil {
+		return subject{name: z.Origin().Lower().String()}
+	}
+	return subject{}
+}
+
+// addressesAt returns all addresses that a name in a served zone may give, or nil if some come from elsewhere.
+func (p *plan) addressesAt(name string) (addrs []netip.Addr) {
+	owner := wire(name)
+	z := p.zones.Find([]byte(owner), dns.TypeA)
+	if name == "" || z == nil || z.Unready() != "" {
+		return nil
+	}
+
+	for _, qtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
+		set := z.SetAt(owner, qtype)
+		addrs = append(addrs, set.Addrs()...)
+		if set == nil || set.Reach() == nil || set.Reach().Policy() == nil {
+			continue
+		}
+
+		policy := set.Reach().Policy()
+		if set.Reach().HasHosts() || policy.FallbackName != nil {
+			return nil
+		}
+		addrs = append(addrs, policy.Fallback...)
+	}
+	return addrs
 }
 
 // standsFor reports whether a steered name is the one that leeward init writes for a site.

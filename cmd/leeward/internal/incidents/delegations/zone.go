@@ -1,6 +1,7 @@
 package delegations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -27,41 +28,6 @@ const (
 	mostAddresses = 4 // of one name server
 )
 
-// result is what a test has found.
-type result struct {
-	untested string // why nothing is known; "": the other fields are valid
-
-	live   bool             // the subject leads here, at least in part
-	stray  effect.StrayKind // how it does not
-	faults []fault
-	right  []string // the name servers that are known to have only right addresses
-	lags   []string // the name servers with an old serial, each with that serial
-
-	addrs  []netip.Addr // of a site that leads elsewhere
-	target string       // the name in a served zone to which a site leads
-}
-
-// fault is a future risk. If it is an outage, its text lacks the names that fail.
-type fault struct {
-	kind     trouble.Kind
-	subject  string
-	text, do string
-	isOutage bool
-}
-
-func (f fault) id() string { return f.kind.ID(f.subject) }
-
-// Finds reports whether the tests of this package find a kind of risk.
-func Finds(kind trouble.Kind) bool {
-	return slices.Contains([]trouble.Kind{
-		trouble.Delegation, trouble.Domain, trouble.DS, trouble.NS, trouble.NameServer, trouble.CNAME, trouble.SiteLost,
-	}, kind)
-}
-
-func (r *result) hasOutage() bool {
-	return r != nil && slices.ContainsFunc(r.faults, func(f fault) bool { return f.isOutage })
-}
-
 // Node is a node of the cluster, whether it runs or not.
 type Node struct {
 	Name  string
@@ -82,6 +48,8 @@ func AddressesFor(host string, nodes []config.ListedNode) []netip.Addr {
 type test struct {
 	*client
 	*plan
+	node       string
+	asksAll    bool // the servers of a DNS hoster
 	nodes      []Node
 	isPrivate  func(zones.Name) bool
 	wasLive    func(subject) bool
@@ -97,6 +65,7 @@ type test struct {
 // server is a name server that the parent lists.
 type server struct {
 	host     string
+	addrs    []netip.Addr
 	foreign  bool         // neither the zone nor its addresses show that it is the zone's
 	expected []netip.Addr // may be empty
 
@@ -111,29 +80,59 @@ type server struct {
 func (s server) isUsable() bool { return !s.foreign && (len(s.right) > 0 || s.unknown) }
 func (s server) isBroken() bool { return !s.foreign && (len(s.wrong) > 0 || !s.isUsable()) }
 
-// zone compares what the parent has for a zone with what this node serves.
+// zone compares what the parent has for a zone with what this node serves. For a steered zone of the operator, it asks
+// each server of the parent.
 func (t *test) zone(ctx context.Context, origin string) *result {
-	z := t.zones.Zone(wire(origin))
-	parent := t.survey(origin).AskDelegation(ctx)
-	if parent.Err != "" {
-		return t.withoutHoster(ctx, origin, parent.Err)
+	var parents []delegation.Parent
+	if t.asksAll {
+		parents = t.survey(origin).AskDelegations(ctx)
+	} else {
+		parents = append(parents, t.survey(origin).AskDelegation(ctx))
+	}
+	if first := parents[0]; first.Err != "" && !first.ServesZone {
+		return t.withoutHoster(ctx, origin, first.Err)
 	}
 
-	own := slices.Sorted(maps.Keys(survey.ServersOf(z)))
-	var servers []server
-	for _, host := range slices.Sorted(slices.Values(parent.NS))[:min(len(parent.NS), mostServers)] {
-		servers = append(servers, t.server(ctx, z, host, &parent, slices.Contains(own, host)))
-	}
+	z := t.zones.Zone(wire(origin))
+	results := util.Map(parents, func(p delegation.Parent) *result { return t.delegation(ctx, z, p) })
 	if ctx.Err() != nil {
 		return &result{untested: "its name servers take too long to answer"}
 	}
 
-	d := delegated{origin: origin, own: own, servers: servers, nodes: t.nodes, isSteered: z.Steered() > 0}
-	d.expected = t.expectedAddresses
+	isOfDS := func(f fault) bool { return f.kind == trouble.DS }
+	hadBadDS := t.before != nil && slices.ContainsFunc(t.before.faults, isOfDS)
+	if hadBadDS && !slices.ContainsFunc(parents, func(p delegation.Parent) bool { return p.HasToldDS }) {
+		return &result{untested: "its parent does not answer the query for DS"}
+	}
+	return worstOf(results, util.Map(parents, func(p delegation.Parent) string { return p.Server }))
+}
+
+// delegation returns the result for the resolvers that ask one server of the parent.
+func (t *test) delegation(ctx context.Context, z *zones.Zone, parent delegation.Parent) *result {
+	origin := z.Origin().Lower().String()
+	if parent.ServesZone {
+		return t.atParent(ctx, z, parent)
+	}
+	if len(parent.NS) == 0 {
+		if r := t.withoutDomain(ctx, origin); r != nil {
+			return r
+		}
+	}
+
+	d := delegated{origin: origin, node: t.node, nodes: t.nodes, isSteered: z.Steered() > 0}
+	d.own, d.expected = slices.Sorted(maps.Keys(survey.ServersOf(z))), t.expectedAddresses
+	for _, host := range slices.Sorted(slices.Values(parent.NS))[:min(len(parent.NS), mostServers)] {
+		d.servers = append(d.servers, t.server(ctx, z, host, &parent, slices.Contains(d.own, host)))
+	}
 	d.badDS = unmatchedDS(parent.DS, dnssec.KeySigners(z))
+	d.isSignedElsewhere = len(d.badDS) > 0 && t.isSignedElsewhere(ctx, d, parent.DS)
+
 	r := d.judge()
 	if len(r.faults) == 0 {
 		r.addSecondaries(d, t.before)
+	}
+	if !r.hasOutage() && t.asksAll {
+		return cmp.Or(t.askStrangers(ctx, z, d.strangers(), !r.live), r)
 	}
 	return r
 }
@@ -153,7 +152,7 @@ func (t *test) server(ctx context.Context, z *zones.Zone, host string, parent *d
 	s := server{host: host, expected: t.expectedAddresses(host)}
 	addrs, known := t.addresses(ctx, z, host, parent)
 	s.foreign = !isOwn && (len(addrs) == 0 || util.Count(addrs, t.isNode) < len(addrs))
-	s.unknown = !known
+	s.addrs, s.unknown = addrs, !known
 	if s.foreign {
 		return s
 	}
@@ -178,7 +177,7 @@ func (t *test) server(ctx context.Context, z *zones.Zone, host string, parent *d
 		case soa != nil:
 			s.right = append(s.right, addr)
 			t.compareSecondary(ctx, &s, z, to, soa.Serial)
-		case reply.Msg == nil && (!mustAnswer || (reply.Err != notPermitted && !virtual.HasRoute(ctx, to))):
+		case reply.Msg == nil && (!mustAnswer || (t.permits(addr) && !virtual.HasRoute(ctx, to))):
 			s.unknown = true
 		default:
 			s.wrong = append(s.wrong, addr)
@@ -209,8 +208,12 @@ func soaIn(r delegation.Reply) *dns.SOA {
 
 // isSOAOf reports whether a record has the serial and the primary name server of a zone.
 func isSOAOf(z *zones.Zone, soa *dns.SOA) bool {
+	return soa.Serial == z.Serial() && hasPrimaryOf(z, soa)
+}
+
+func hasPrimaryOf(z *zones.Zone, soa *dns.SOA) bool {
 	primary, _, err := dns.UnpackDomainName(z.SOA().RData(0), 0)
-	return err == nil && soa.Serial == z.Serial() && strings.EqualFold(soa.Ns, primary)
+	return err == nil && strings.EqualFold(soa.Ns, primary)
 }
 
 // addresses returns the addresses that resolvers find for a name server, and whether they are known.
@@ -225,11 +228,21 @@ func (t *test) addresses(ctx context.Context, z *zones.Zone, host string, p *del
 		return nil, false
 	}
 
-	found := t.askHoster(ctx, host)
+	found := t.askHosterAt(ctx, host, p.Server)
 	if found.Alias != "" && !t.isPrivate(wire(found.Alias)) { // RFC 2181 forbids that, but many resolvers follow it
-		found = t.askHoster(ctx, found.Alias)
+		found = t.survey("").AskHoster(ctx, found.Alias)
 	}
 	return found.Addrs, found.Err == "" && found.Alias == ""
+}
+
+// askHosterAt returns the records of a name at its DNS hoster: at a certain server, if that is one of them.
+func (t *test) askHosterAt(ctx context.Context, name, server string) delegation.Name {
+	if !t.asksAll {
+		return t.survey("").AskHoster(ctx, name)
+	}
+	answers := t.survey("").AskHosters(ctx, name)
+	at := slices.IndexFunc(answers, func(a survey.Answer) bool { return a.Server.String() == server })
+	return answers[max(at, 0)].Name
 }
 
 // expectedAddresses returns the addresses that a name server should have, if they are known.
@@ -279,9 +292,12 @@ type delegated struct {
 	own       []string // the names in the zone's NS records
 	servers   []server
 	expected  func(host string) []netip.Addr
-	badDS     []string
+	node      string // this one
 	nodes     []Node
 	isSteered bool
+
+	badDS             []string // the tags of the DS records, if none fits a key of this node
+	isSignedElsewhere bool     // another name server has a key that fits
 }
 
 // judge returns the result for a zone. The first matching row applies:
@@ -291,6 +307,7 @@ type delegated struct {
 //	only foreign servers, or broken ones too      go elsewhere  ns
 //	only broken servers, one with another copy    go elsewhere  server for each
 //	only broken servers                           fail          delegation
+//	a DS that fits only another server's key      come here     keys: resolvers ask that server next
 //	a usable server, and a DS that fits no key    fail          ds
 //	a usable server                               come here     server for each broken one; else ns, see weakness
 func (d delegated) judge() *result {
@@ -314,8 +331,7 @@ func (d delegated) judge() *result {
 			kind:    trouble.NS,
 			subject: zone,
 			text:    fmt.Sprintf("%s no longer leads to Leeward: it is delegated to %s", zone, series(foreign)),
-			do: "unless it has moved on purpose, enter only these at your hoster or registrar: " +
-				d.records(d.own),
+			do:      d.comeBack(),
 		}}
 	case !r.live && slices.ContainsFunc(broken, func(s server) bool { return s.elsewhere }):
 		r.stray = effect.Bypassed
@@ -324,11 +340,21 @@ func (d delegated) judge() *result {
 		all := util.Map(broken, d.addressFault)
 		fails(trouble.Delegation, "no name server of "+zone+" can be reached; "+all[0].text,
 			strings.Join(util.Map(all, func(f fault) string { return f.do }), "; "))
+	case d.isSignedElsewhere:
+		r.faults = []fault{{
+			kind:    trouble.Keys,
+			subject: "dnssec",
+			text: fmt.Sprintf("node %s does not sign %s with the key of the parent's DS record (%s), so resolvers "+
+				"that validate cannot use it", d.node, zone, series(d.badDS)),
+			do: fmt.Sprintf("give %s the zones.signing and the secret file of the other nodes, for example with "+
+				"leeward sync there", d.node),
+		}}
 	case len(d.badDS) > 0:
 		fails(trouble.DS, fmt.Sprintf("the DS record of %s (key %s) matches none of its keys, so resolvers that "+
 			"validate reject all answers", zone, series(d.badDS)),
 			"compare the keys of all nodes: leeward dnssec status "+zone+". If one has that key, give the others its "+
-				"zones.signing and secret. Otherwise correct or remove the DS record at your DNS hoster or registrar")
+				"zones.signing and secret, for example with leeward sync. Otherwise "+
+				"correct or remove the DS record at your DNS hoster or registrar")
 	case len(broken) > 0:
 		r.faults = util.Map(broken, d.addressFault)
 	default:
@@ -337,6 +363,10 @@ func (d delegated) judge() *result {
 		}
 	}
 	return r
+}
+
+func (d delegated) comeBack() string {
+	return "unless it has moved on purpose, enter only these at your hoster or registrar: " + d.records(d.own)
 }
 
 // addSecondaries adds the faults of servers that are no nodes. An old serial counts if the test before found the same,

@@ -439,6 +439,8 @@ func (d *Daemon) connectRisks() {
 	}
 
 	d.delegations = delegations.NewMonitor(delegations.Options{
+		Node:       d.opts.Config.Node.Name,
+		View:       d.View,
 		Zones:      served,
 		IsPrivate:  d.zones.IsPrivate,
 		OfCustomer: func(name zones.Name) bool { return d.control.OfCustomer(name) },

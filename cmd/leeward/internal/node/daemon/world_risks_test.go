@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -24,6 +25,8 @@ type hoster struct {
 	mu      sync.Mutex
 	text    string
 	queries []string
+
+	instead func(at netip.Addr, query *dns.Msg) *dns.Msg // plays all servers; nil: text does
 }
 
 const aboveHoster = `$TTL 60
@@ -59,8 +62,16 @@ func (h *hoster) asked() []string {
 func (h *hoster) serve(c *conn) {
 	defer c.Close()
 	stream := &dns.Conn{Conn: c}
-	if query, err := stream.ReadMsg(); err == nil {
+	query, err := stream.ReadMsg()
+	switch {
+	case err != nil:
+	case h.instead == nil:
 		_ = stream.WriteMsg(h.answer(query))
+	default:
+		if reply := h.instead(c.local.Addr(), query); reply != nil {
+			_ = stream.WriteMsg(reply)
+		}
+		_, _ = stream.ReadMsg() // a server that drops a query does not close the socket
 	}
 }
 
@@ -375,15 +386,15 @@ func TestWorldsAskSecondaryOfDelegation(t *testing.T) {
 
 // The incident starts a test, so its message knows what clients really get.
 func TestWorldSaysUpOnlyIfNameLeadsHere(t *testing.T) {
-	for record, want := range map[string]string{
-		"www CNAME www.leeward": `www.example.com is up, now on the standby \(100.66.0.10\)`,
-		"www A 100.65.0.10":     "DOWN: www.example.com does not lead to Leeward",
-		"www A 100.70.0.10":     "www.example.com may be down",
+	for record, want := range map[string][]string{
+		"www CNAME www.leeward": {`^incident.open www.example.com is up, now on the standby \(100.66.0.10\)`},
+		"www A 100.65.0.10":     {"^incident.open DOWN: www.example.com does not lead to Leeward"},
+		"www A 100.70.0.10":     {"DOWN: www.example.com .*your", "DOWN: www.example.com .*your"},
 	} {
 		atHoster(t, nil, func(w *world) {
 			w.network.hoster.edit(`^www.*`, record)
 			w.network.set(&event{kind: "error", on: "a"}, true)
-			w.expectMessages(time.Minute, "^incident.open "+want)
+			w.expectMessages(time.Minute, want...)
 		})
 	}
 }

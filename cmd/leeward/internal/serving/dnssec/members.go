@@ -77,8 +77,8 @@ func (self thisNode) judge(name string, zone *zones.Zone, reply *dns.Msg, err er
 // unsignedMember returns a member with the state of one that does not sign the zone.
 func (self thisNode) unsignedMember(m api.SigningMember) api.SigningMember {
 	m.State, m.Problem = api.SigningUnsigned, "does not sign the zone"
-	m.Do = fmt.Sprintf("give %s the same zones.signing and secret file as %s; first upgrade it if it runs an older "+
-		"release", m.Name, self)
+	m.Do = fmt.Sprintf("give %s the same zones.signing and secret file as %s, for example with leeward sync "+
+		"there; first upgrade it if it runs an older release", m.Name, self)
 	return m
 }
 
