@@ -255,13 +255,16 @@ func (v *Verdict) PublicReason() string {
 	switch {
 	case v.State == Drained:
 		return "drained by the operator; measured " + v.Measured.String()
-	case v.Reason == notChecked:
+	case v.unchecked:
 		return notChecked
 	case v.State == Down:
 		return cmp.Or(CommonCause([]*Verdict{v}), "the probes fail")
 	}
 	return v.State.String()
 }
+
+// Failure returns the most frequent failure among the votes that say down, or the zero value.
+func (v *Verdict) Failure() Vote { return commonFailure(v.Votes, VoteDown) }
 
 // CommonCause returns the most common reason why the probes of these verdicts fail, such as "timeout", or "".
 func CommonCause(verdicts []*Verdict) string {

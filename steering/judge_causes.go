@@ -7,12 +7,13 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unique"
 
 	"leeward/internal/util"
 )
 
 // Decisions use the Cause of a vote, and people read its Detail. Gossip has only the Detail, because released nodes
-// pass on nothing else. So the texts in this file are a format, and no other file reads them.
+// pass on nothing else. So the texts in this file are a format, and only Typed reads them.
 
 // Cause is the kind of failure that a probe has met. The zero value means none.
 type Cause uint8
@@ -70,7 +71,7 @@ func (v Vote) isLate() bool {
 }
 
 // isSlowerThan reports whether the complaint of a vote is that answers take longer than this limit, and no other.
-func (v Vote) isSlowerThan(limit time.Duration) bool { return v.Detail == slowOver+limit.String() }
+func (v Vote) isSlowerThan(limit time.Duration) bool { return v.Cause == CauseSlow && v.Limit == limit }
 
 // VisitorsWait is the least time for which a visitor is taken to wait for a page.
 const VisitorsWait = 10 * time.Second
@@ -78,19 +79,31 @@ const VisitorsWait = 10 * time.Second
 // isTooLate reports whether a vote says that pages come after visitors have given up. Older nodes also vote a target
 // down whose pages only miss their timeout.
 func (v Vote) isTooLate() bool {
-	limit, err := time.ParseDuration(strings.TrimPrefix(v.Detail, slowOver))
-	return v.State == VoteDown && v.Cause == CauseSlow && err == nil && limit >= VisitorsWait
+	return v.State == VoteDown && v.Cause == CauseSlow && v.Limit >= VisitorsWait
 }
 
 // failure returns only the fields that describe the failure, so that those of different votes can be compared.
-func (v Vote) failure() Vote { return Vote{Cause: v.Cause, Status: v.Status, Detail: v.Detail} }
+func (v Vote) failure() Vote {
+	return Vote{Cause: v.Cause, Status: v.Status, Limit: v.Limit, Detail: v.Detail}
+}
+
+// withFailure returns the vote with another failure.
+func (v Vote) withFailure(cause Cause, detail string) Vote {
+	v.Cause, v.Detail = cause, detail
+	v.Status, v.Limit, v.port = 0, 0, unique.Handle[namedPort]{}
+	return v
+}
+
+// lossDetail returns the Detail for a target that works only in part. Older nodes would take "slow: " for late pages.
+func (v Vote) lossDetail() string { return strings.TrimPrefix(v.Detail, slowMark) }
 
 // The released details that this package writes.
 const (
 	timedOut   = "timeout"
 	refused    = "connection refused"
-	slowOver   = "slow: over "
-	probesFail = "slow: many probes fail"
+	slowMark   = "slow: "
+	slowOver   = slowMark + "over "
+	probesFail = slowMark + "many probes fail"
 
 	// These words end a detail that names a port.
 	portSilent  = "unreachable"
@@ -105,6 +118,14 @@ type namedPort struct {
 	doubted bool // the observer may be the cause: other nodes react, but do not count the vote
 }
 
+// namedPort returns the port that a vote names, and whether it names one.
+func (v Vote) namedPort() (namedPort, bool) {
+	if v.port == (unique.Handle[namedPort]{}) {
+		return namedPort{}, false
+	}
+	return v.port.Value(), true
+}
+
 func (p namedPort) endpoint() endpoint {
 	addr, err := netip.ParseAddr(p.host)
 	if err != nil {
@@ -113,14 +134,17 @@ func (p namedPort) endpoint() endpoint {
 	return endpoint{addr: addr}
 }
 
-// Typed returns the vote with the Cause and Status that its Detail stands for. Use it on a stored or received vote.
+// Typed returns the vote with the fields that its Detail stands for. Use it on a stored or received vote.
 func (v Vote) Typed() Vote {
+	v = v.withFailure(0, v.Detail)
 	v.Status = statusIn(v.Detail)
-	_, namesPort := portIn(v.Detail)
+	port, namesPort := portIn(v.Detail)
+	if namesPort {
+		v.port = unique.Make(port)
+	}
 
 	switch text := v.Detail; {
 	case text == "":
-		v.Cause = 0
 	case text == refused, namesPort && strings.HasSuffix(text, portRefuses):
 		v.Cause = CauseRefused
 	case text == timedOut, namesPort:
@@ -129,7 +153,8 @@ func (v Vote) Typed() Vote {
 		v.Cause = CauseOverdue
 	case strings.HasPrefix(text, slowOver):
 		v.Cause = CauseSlow
-	case strings.HasPrefix(text, "slow: "):
+		v.Limit, _ = time.ParseDuration(text[len(slowOver):]) // 0 if it is no duration
+	case strings.HasPrefix(text, slowMark):
 		v.Cause = CausePacketLoss
 	case strings.Contains(text, " route"), strings.HasSuffix(text, "unreachable"):
 		v.Cause = CauseNoRoute
@@ -169,8 +194,10 @@ func portIn(detail string) (namedPort, bool) {
 	return namedPort{host: host, number: uint16(number), doubted: fault == portDoubted}, true
 }
 
-// lacksCause reports whether a caller has set only the Detail of a vote.
-func (v Vote) lacksCause() bool { return v.Cause == 0 && v.Detail != "" }
+// lacksCause reports whether a caller has left out fields that the Detail of a vote stands for.
+func (v Vote) lacksCause() bool {
+	return (v.Cause == 0 && v.Detail != "") || (v.Cause == CauseSlow && v.Limit == 0)
+}
 
 // withCause completes a vote that an exported function takes in.
 func (v Vote) withCause() Vote {

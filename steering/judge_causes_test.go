@@ -22,7 +22,7 @@ func TestReleasedDetailsHaveCauses(t *testing.T) {
 		"refused by a router, 192.0.2.1":         {Cause: CauseNoRoute},
 		"slow: packets are lost":                 {Cause: CausePacketLoss},
 		overduePage:                              {Cause: CauseOverdue},
-		"slow: over 2s":                          {Cause: CauseSlow},
+		"slow: over 2s":                          {Cause: CauseSlow, Limit: 2 * time.Second},
 		"connection refused":                     {Cause: CauseRefused},
 		"2001:db8::1 port 80 refuses":            {Cause: CauseRefused},
 		"status 429":                             {Cause: CauseRateLimit, Status: 429},
@@ -32,7 +32,7 @@ func TestReleasedDetailsHaveCauses(t *testing.T) {
 		"the program ended with exit status 429": {Cause: CauseWrongAnswer},
 	} {
 		want.Detail = detail
-		if got := (Vote{Detail: detail}).Typed(); got != want {
+		if got := (Vote{Detail: detail}).Typed().failure(); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}

@@ -57,7 +57,9 @@ type voteCount struct {
 	reached   bool // there is a quorum for the bad state
 	alone     bool // the quorum is one node
 	witnessed bool // the server's own node confirms the loss
+	recovers  bool // the summary says that the latest probe of each node has passed
 	summary   string
+	inPart    string  // the summary for a target that works only in part; only with a quorum for lossy
 	groups    []group // provider groups that were counted
 	byHistory bool    // the quorum exists only because the target already had the state
 }
@@ -78,10 +80,12 @@ func (c *count) run() voteCount {
 	}
 
 	witnessed := c.tally(own)
-	r := voteCount{anyBad: c.badVoters > 0, witnessed: witnessed, groups: c.groups, summary: c.describe()}
+	r := voteCount{anyBad: c.badVoters > 0, witnessed: witnessed, groups: c.groups}
+	r.summary = c.describe(func(v Vote) string { return v.Detail })
 	if !r.anyBad {
 		return r
 	}
+	r.recovers = c.electorate == nodes && c.recovers()
 
 	switch objection := c.objection(own); {
 	case objection == "":
@@ -92,6 +96,9 @@ func (c *count) run() voteCount {
 		r.summary += ", " + objection
 	}
 	r.alone = r.reached && len(c.bad) == 1
+	if r.reached && c.threshold == VoteLossy {
+		r.inPart = c.describe(Vote.lossDetail)
+	}
 	return r
 }
 
@@ -144,10 +151,10 @@ func (c *count) objection(own *countRules) string {
 	return ""
 }
 
-// describe says how many voters find which state, and why.
-func (c *count) describe() string {
+// describe says how many voters find which state, and why. words describes the failure of a single address.
+func (c *count) describe(words func(Vote) string) string {
 	if c.electorate == nodes {
-		return withCount(c.cause(), c.bad, c.voters)
+		return withCount(c.cause(words), c.bad, c.voters)
 	}
 
 	format := "%d of %d provider groups say %s%s"
@@ -162,17 +169,22 @@ func (c *count) describe() string {
 
 const worksAgain = "works again, and waits out its recovery delay"
 
+// recovers reports whether the latest probe has passed for each node that says down.
+func (c *count) recovers() bool {
+	return c.threshold == VoteDown && commonFailure(c.used, VoteDown).Cause == 0
+}
+
 // cause returns the failure that the bad votes on a single address report.
-func (c *count) cause() string {
+func (c *count) cause(words func(Vote) string) string {
 	if len(c.bad) == 0 {
 		return VoteUp.String()
 	}
 
 	switch failure := commonFailure(c.used, c.threshold); {
-	case failure.Cause == 0 && c.threshold == VoteDown: // the latest probe of each node has passed
+	case c.recovers():
 		return worksAgain
 	case failure.Detail != "":
-		return failure.Detail
+		return words(failure)
 	default:
 		return c.threshold.String()
 	}

@@ -57,7 +57,7 @@ func dampChanges(in *input, l *lines, b *ballot, q quorums) damped {
 		verdict := &d.services[i]
 		verdict.Service, verdict.Site = *s.service, in.index.sites[s.service.ID]
 		if s.service.Check == "" {
-			verdict.Reason = notChecked // the guard may have removed the check, so forget earlier votes
+			verdict.Verdict = uncheckedVerdict() // the guard may have removed the check, so forget earlier votes
 		} else {
 			verdict.Verdict = c.damp(&q.services[i])
 		}

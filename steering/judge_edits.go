@@ -91,7 +91,7 @@ func (f *Facts) checksDiffer(r *Roster, id TargetID) bool {
 
 // Concerned returns this node's services for which a vote of another node counts.
 func (n *Network) Concerned(vote Vote, r *Roster) []TargetID {
-	port, ok := portIn(vote.Detail)
+	port, ok := vote.withCause().namedPort()
 	if !ok || r.find(vote.Target) != nil {
 		return []TargetID{vote.Target}
 	}
@@ -111,7 +111,7 @@ func (in *input) translateSheets() []Heard {
 	own := map[TargetID][]TargetID{} // this node's services, by the ID in such a vote
 	for i := range in.Sheets {
 		for vote := range in.Sheets[i].votes() {
-			if _, ok := portIn(vote.Detail); ok && own[vote.Target] == nil {
+			if _, ok := vote.namedPort(); ok && own[vote.Target] == nil {
 				own[vote.Target] = in.network.Concerned(vote, in.index.roster)
 			}
 		}
@@ -149,12 +149,13 @@ func (in *input) translateSheets() []Heard {
 func (h *Heard) translated(votes []Vote, own map[TargetID][]TargetID) (list []Vote) {
 	for _, vote := range votes {
 		id, trusted := vote.Target, vote.State == VoteUp || vote.unanswered() || vote.Cause == CauseRefused
-		if port, ok := portIn(vote.Detail); ok {
+		if port, ok := vote.namedPort(); ok {
 			trusted = !port.doubted
-			vote.Detail = timedOut
+			detail := timedOut
 			if vote.Cause == CauseRefused {
-				vote.Detail = refused
+				detail = refused
 			}
+			vote = vote.withFailure(vote.Cause, detail)
 		}
 
 		list = append(list, vote)

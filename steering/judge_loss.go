@@ -196,6 +196,7 @@ func (j *lossJudge) followMajority(u uplinkFamily, others []Heard) {
 	reason, _ := LossWords(u.verdict.Loss)
 	if 2*nodes <= len(others)+1 {
 		if !own.highSince.IsZero() && u.verdict.Measured != Down {
+			whole.lossInDoubt = true
 			whole.Reason += "; " + reason + ", but " + NoMoveYet
 		}
 		return
@@ -210,6 +211,9 @@ func (j *lossJudge) followMajority(u uplinkFamily, others []Heard) {
 
 // NoMoveYet appears in the reason of an uplink whose loss is high enough to move clients, but does not.
 const NoMoveYet = "Leeward cannot tell yet whether a move would help"
+
+// LossInDoubt reports whether the loss of an uplink is high enough to move clients, but does not.
+func (v *Verdict) LossInDoubt() bool { return v.lossInDoubt }
 
 // LossWords describes the current loss of a lossy uplink, and reports whether the loss has ended.
 func LossWords(share float64) (text string, ended bool) {

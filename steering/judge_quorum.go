@@ -3,7 +3,6 @@ package steering
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"leeward/internal/util"
@@ -166,7 +165,7 @@ func (c counter) judgeTarget(t *targetVotes, was targetHistory) targetVerdict {
 	case down.reached:
 		found.state, found.reason = Down, down.summary
 		stillFails := func(c Counted) bool { return c.Vote.State == VoteDown && !c.Vote.Turning }
-		if !slices.ContainsFunc(t.used, stillFails) && !strings.HasPrefix(found.reason, worksAgain) {
+		if !slices.ContainsFunc(t.used, stillFails) && !down.recovers {
 			found.reason += "; " + worksAgain
 		}
 	case lossy.reached:
@@ -179,7 +178,7 @@ func (c counter) judgeTarget(t *targetVotes, was targetHistory) targetVerdict {
 	}
 	found.isSlow = c.network.findsSlowPages(&found)
 	if found.failsInPart() && t.target.ID&serviceBit != 0 {
-		found.reason = "works only in part: " + strings.TrimPrefix(found.reason, "slow: ")
+		found.reason = "works only in part: " + lossy.inPart
 	}
 
 	// Add to the reason what limits the verdict: too few voters, or votes that were left out.

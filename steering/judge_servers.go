@@ -41,7 +41,7 @@ func (v Vote) asServerVote(loss Loss) Vote {
 	v.Target = v.Target.ofServer()
 	if v.State == VoteUp && loss.keepsFailing() {
 		v.State, v.Turning, v.Rose = VoteLossy, false, false
-		v.Cause, v.Status, v.Detail = CausePacketLoss, 0, probesFail
+		v = v.withFailure(CausePacketLoss, probesFail)
 	}
 	return v
 }
@@ -161,7 +161,7 @@ func (v *Verdicts) drainSoleServers(in *input) {
 	var added []ServiceVerdict
 	for _, o := range in.drainedAddresses() {
 		if s, ok := v.soleServer(o.Place); ok {
-			verdict := ServiceVerdict{Service: *s, Verdict: Verdict{Reason: notChecked}}
+			verdict := ServiceVerdict{Service: *s, Verdict: uncheckedVerdict()}
 			verdict.drainBy(o)
 			verdict.noteTimes(in.Before.OfService(s.ID), in.Now)
 			added = append(added, verdict)

@@ -116,11 +116,14 @@ const FirstAnswer = time.Second
 
 const notChecked = "not checked"
 
+// uncheckedVerdict returns the verdict on a service without a check.
+func uncheckedVerdict() Verdict { return Verdict{Reason: notChecked, unchecked: true} }
+
 // judgeBuckets makes one verdict for each bucket. Services without their own verdict share that of their bucket. They
 // are up if any node probes the bucket, and otherwise unknown.
 func (v *Verdicts) judgeBuckets(f *Facts) {
 	c := &v.index
-	c.buckets, c.unchecked = make([]Verdict, Buckets), Verdict{Reason: notChecked}
+	c.buckets, c.unchecked = make([]Verdict, Buckets), uncheckedVerdict()
 	reasons := map[int]string{0: "no vote heard yet"} // by number of observers
 
 	for i := range c.buckets {

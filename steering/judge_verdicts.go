@@ -67,6 +67,7 @@ type Verdict struct {
 	answers   bool      // the failed probes got an answer, such as a refusal or a wrong page
 	failure   gradeSet  // the kind of failure while it is down or lossy, see failureOf
 	byOneNode bool      // only one node finds it silent, see OneNode
+	unchecked bool      // it is a service without a check
 	unreached bool      // this node has no usable vote on it, and gets no answer from it
 	former    TargetID  // the service that this one has replaced; 0: none
 	inherited bool      // Measured comes from a replaced check or a lone earlier run: one success ends it
@@ -75,6 +76,7 @@ type Verdict struct {
 	onlyLate     bool // it is down because its pages are overdue, or come too late
 	tooLate      bool // see TooSlow
 	pagesHang    bool // some of its pages never come, see keepOutWhilePagesHang
+	lossInDoubt  bool // see LossInDoubt
 	keepsClients bool // it is at risk, but counts as up for the answers, see judge_overload.go
 	overwhelmed  bool // it would be down, see keepOverwhelmedColo
 	passedHere   bool // it is a server that has passed the check of this node at some time
@@ -592,7 +594,7 @@ func (v *Verdicts) changeServices(places []Place, change func(*ServiceVerdict)) 
 		if s, ok := v.soleServer(p); ok && v.listed(s.ID) != nil {
 			change(v.listed(s.ID))
 		} else if ok {
-			added = append(added, ServiceVerdict{Service: *s, Verdict: Verdict{Reason: notChecked}})
+			added = append(added, ServiceVerdict{Service: *s, Verdict: uncheckedVerdict()})
 			change(&added[len(added)-1])
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"time"
+	"unique"
 )
 
 // VoteState is the state of a target as an observer sees it.
@@ -30,9 +31,11 @@ type Vote struct {
 	Rose    bool  // the vote is up, and the observer saw the target down before
 	Falls   uint8 // number of recent failures; each doubles the time to recover
 
-	// Cause and Status say the same as Detail, for decisions. If Cause is not set, both are taken from Detail.
+	// These fields say the same as Detail, for decisions. If Cause is not set, all are taken from Detail.
 	Cause  Cause
-	Status uint16 // the HTTP status that has failed the check; 0: none
+	Status uint16                   // the HTTP status that has failed the check; 0: none
+	Limit  time.Duration            // that the answer has exceeded, for CauseSlow
+	port   unique.Handle[namedPort] // see NamePort; a handle keeps the many votes without one small
 
 	// Since is the time of the last change of State, by the observer's clock, in whole milliseconds. It also moves when
 	// a service that is down fails again. For a witness that works again, it is the time of the last loss.

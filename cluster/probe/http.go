@@ -204,7 +204,6 @@ func inOwnWords(err error, instead failure) error {
 // server has asked for a client certificate.
 func handshakeError(err error, asked bool) error {
 	if problem := certificateProblem(err, time.Now()); problem.cause != 0 {
-		problem.text, _, _ = strings.Cut(problem.text, ":")
 		return problem
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {

@@ -24,10 +24,11 @@ const maxDetail = 64
 
 // failure says why a probe has not simply passed. The zero value means that it has.
 //
-// Other nodes get only the text. So steering.Vote.Typed must find the same cause and status in it.
+// Other nodes get only the text. So steering.Vote.Typed must find the other fields in it.
 type failure struct {
 	cause  steering.Cause
-	status uint16 // the HTTP status that has failed the check; 0: none
+	status uint16        // the HTTP status that has failed the check; 0: none
+	limit  time.Duration // that a slow answer has exceeded
 	text   string
 }
 
@@ -46,7 +47,7 @@ func badCertificate(text string) failure {
 }
 
 func slowerThan(limit time.Duration) failure {
-	return failure{cause: steering.CauseSlow, text: "slow: over " + limit.String()}
+	return failure{cause: steering.CauseSlow, limit: limit, text: "slow: over " + limit.String()}
 }
 
 func badStatus(status int) failure {
@@ -57,12 +58,20 @@ func badStatus(status int) failure {
 	return f
 }
 
-func failureIn(v steering.Vote) failure { return failure{v.Cause, v.Status, v.Detail} }
+func failureIn(v steering.Vote) failure { return failure{v.Cause, v.Status, v.Limit, v.Detail} }
 
 // putInto makes f the failure of a vote.
 func (f failure) putInto(v *steering.Vote) {
+	if failureIn(*v) == f {
+		return
+	}
+
+	v.Detail = ""
+	*v = v.Typed() // forgets all of the former failure
+
 	v.Cause = f.cause
 	v.Status = f.status
+	v.Limit = f.limit
 	v.Detail = f.text
 }
 
@@ -217,8 +226,8 @@ func certificateProblem(err error, now time.Time) failure {
 	}
 
 	// crypto/tls has no exported type for this error.
-	if _, why, ok := strings.Cut(err.Error(), "failed to parse certificate from server: "); ok {
-		return wrongAnswer(clip("malformed certificate: " + strings.TrimPrefix(why, "x509: ")))
+	if strings.Contains(err.Error(), "failed to parse certificate from server: ") {
+		return wrongAnswer("malformed certificate")
 	}
 	return failure{}
 }

@@ -131,6 +131,8 @@ type Uplink struct {
 	Lossy    bool      `json:"lossy"`    // many connections fail: clients are sent elsewhere
 	Failing  float64   `json:"failing"`  // share of connections that fail, beyond what the observers lose elsewhere, 0 to 1
 	Families *Families `json:"families"` // null: IPv4 and IPv6 answers use the same verdict
+
+	LossInDoubt bool `json:"loss_in_doubt"` // many connections fail, but it is not known yet whether a move would help
 }
 
 // Families has the verdicts for IPv4 and IPv6, if both are probed. Answers use these verdicts.

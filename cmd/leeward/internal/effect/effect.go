@@ -101,9 +101,7 @@ func (t target) vouchedFor() bool {
 }
 
 // outOfSight reports whether a target is hidden, and gives no sign of life.
-func (t target) outOfSight() bool {
-	return t.hidden() && !t.vouchedFor() && commonFailure(t.verdict).Cause != steering.CauseOverdue
-}
+func (t target) outOfSight() bool { return t.hidden() && !t.vouchedFor() }
 
 // Of decides the level of each site. It adds the zones and ALIAS records that answer SERVFAIL.
 func Of(f Facts) *Report {
@@ -607,7 +605,7 @@ func (r *Report) sum(list []group) api.Effect {
 	}
 
 	if e.Level == api.EffectMoved {
-		e.Cause = asSentence(r.causes(worst))
+		e.Cause = r.causeSentence(worst)
 	}
 	e.Text = r.line(e, worst)
 	return e

@@ -180,15 +180,6 @@ func (r *Report) line(e api.Effect, groups []*group) string {
 	return strings.TrimSuffix(text+". "+e.Cause, ". ")
 }
 
-// asSentence capitalizes the first word of a text, unless that is a name, host or address.
-func asSentence(text string) string {
-	first, _, _ := strings.Cut(text, " ")
-	if slices.Contains([]string{"the", "a", "upstream", "colo", "uplink", "source"}, first) {
-		return strings.ToUpper(text[:1]) + text[1:]
-	}
-	return text
-}
-
 // Known returns a name as its owner knows it, without the final dot. If a domain stays at its DNS hoster, leeward init
 // steers www.leeward.example.com for www.example.com, and leeward add steers shop.example.org.leeward.example.com for
 // shop.example.org. The CNAME is at the hoster, so only the check shows the relation.
@@ -356,15 +347,39 @@ func (r *Report) calmLine(e api.Effect, groups []*group) string {
 
 // causes says what has failed, each with its own cause. It names drains only if nothing has failed.
 func (r *Report) causes(groups []*group) string {
+	text, _ := r.listCauses(groups)
+	return text
+}
+
+// causeSentence is like causes, and capitalizes the first word, unless that is a host or an address.
+func (r *Report) causeSentence(groups []*group) string {
+	text, beginsWithWord := r.listCauses(groups)
+	if beginsWithWord {
+		return strings.ToUpper(text[:1]) + text[1:]
+	}
+	return text
+}
+
+func (r *Report) listCauses(groups []*group) (text string, beginsWithWord bool) {
 	var list []string
 	seen := map[string]bool{}
+	add := func(t target) {
+		name, isLabel := r.culprit(t)
+		if !seen[name] && len(list) < mostCauses {
+			subject := titled(name, groups)
+			if list == nil {
+				beginsWithWord = !isLabel || subject != name
+			}
+			list = append(list, subject+" "+r.cause(t))
+		}
+		seen[name] = true
+	}
+
 	for _, wanted := range []func(target) bool{target.failed, target.drained} {
 		for _, g := range groups {
 			for _, t := range util.Filter(g.absent, wanted) {
-				if name := r.culprit(t); !seen[name] && !g.onlyFollows(t) {
-					if seen[name] = true; len(list) < mostCauses {
-						list = append(list, titled(name, groups)+" "+r.cause(t))
-					}
+				if !g.onlyFollows(t) {
+					add(t)
 				}
 			}
 		}
@@ -376,7 +391,7 @@ func (r *Report) causes(groups []*group) string {
 	if more := len(seen) - len(list); more > 0 {
 		list = append(list, fmt.Sprintf("and %d more", more))
 	}
-	return strings.Join(list, ", ")
+	return strings.Join(list, ", "), beginsWithWord
 }
 
 // onlyFollows reports whether clients stay away from a healthy IPv6 address because they have left an IPv4 address.
@@ -386,8 +401,8 @@ func (g *group) onlyFollows(t target) bool {
 }
 
 // culprit names the largest thing that explains why a target is absent: an upstream, a colo, an uplink, a source,
-// or the target.
-func (r *Report) culprit(t target) string {
+// or the target. Only the last is a bare label.
+func (r *Report) culprit(t target) (name string, isLabel bool) {
 	n, v := r.facts.View.Network, r.facts.View.Verdicts
 	if v.On(t.reach, steering.Run{Uplink: t.run.Uplink}).Usable() {
 		for _, s := range t.reach.Services() {
@@ -398,20 +413,20 @@ func (r *Report) culprit(t target) string {
 			switch {
 			case s.ID != t.run.Service():
 			case s.Source() != "" && !slices.ContainsFunc(t.reach.Services(), stays):
-				return "source " + s.Source()
+				return "source " + s.Source(), false
 			default:
-				return s.Label()
+				return s.Label(), true
 			}
 		}
 	}
 
 	if name := r.failingUpstream(t); name != "" {
-		return "upstream " + name
+		return "upstream " + name, false
 	}
 	if colo := n.ColoOf(t.run.Uplink); len(n.Colos()[colo].Uplinks) == 1 || v.Colo(n, colo) >= steering.Down {
-		return "colo " + n.ColoName(t.run.Uplink)
+		return "colo " + n.ColoName(t.run.Uplink), false
 	}
-	return "uplink " + n.UplinkName(t.run.Uplink)
+	return "uplink " + n.UplinkName(t.run.Uplink), false
 }
 
 // failingUpstream returns the upstream that has taken the uplink of a target out of service, or "".
@@ -454,23 +469,18 @@ func (r *Report) cause(t target) string {
 		return "fails some requests"
 	}
 
-	switch failure := commonFailure(t.verdict); {
+	switch failure := t.verdict.Failure(); {
 	case failure.Cause == 0:
 		return "is down"
 	case failure.Status != 0:
 		return fmt.Sprint("answers ", failure.Status)
-	case failure.Cause == steering.CauseTimeout:
+	case failure.Cause == steering.CauseTimeout, failure.Cause == steering.CauseOverdue:
 		return "does not answer"
 	case failure.Cause == steering.CauseRefused:
 		return "refuses connections"
 	default:
 		return "fails its check (" + failure.Detail + ")"
 	}
-}
-
-// commonFailure returns a vote that has only the most frequent failure of a verdict, or the zero value.
-func commonFailure(v *steering.Verdict) steering.Vote {
-	return steering.Vote{Detail: steering.CommonCause([]*steering.Verdict{v})}.Typed()
 }
 
 // maintenance returns the end and the reason of the drain that affects some groups and lasts longest.

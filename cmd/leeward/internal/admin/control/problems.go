@@ -237,7 +237,7 @@ func uplinkProblems(f *api.Findings, colos []api.Colo) {
 			if u.Stale {
 				f.Add(trouble.Unobserved, name, "no living node observes uplink %s: %s", name, u.Reason)
 			}
-			if u.Verdict == steering.Up && strings.Contains(u.Reason, steering.NoMoveYet) {
+			if u.Verdict == steering.Up && u.LossInDoubt {
 				f.Add(trouble.UplinkInDoubt, name, "uplink %s keeps its clients: %s", name, u.Reason).
 					Do("if this stays, check the uplink, or drain it")
 			}
