@@ -34,6 +34,8 @@ var rules = []rule{
 	{HosterDown, []Kind{ServerDown, ServerAtRisk}, isHosterOf},
 	{UplinkDown, []Kind{NodeGone}, isInColoOf},
 	{ServerDown, []Kind{NodeGone, NodeSilent, NoPeers}, isHostOf},
+	{ServerDown, []Kind{ProbeRefused, CustomerProbeRefused}, hasSubjectOf},
+	{UplinkDown, []Kind{ProbeRefused}, hasSubjectOf},
 	{NodeSilent, []Kind{NodeGone}, hasSubjectOf},
 	{Socket, []Kind{Port}, isDNSSocketOf},
 	{State, []Kind{Unsaved}, hasSubjectOf},
@@ -48,6 +50,7 @@ var rules = []rule{
 //	an uplink is down          the servers behind it, and the nodes in its colo
 //	a hoster is down           its servers
 //	a server does not answer   the node on it, and that no other node is heard
+//	a server or uplink fails   that it refuses the probes
 //	a node is silent           that resolvers lack it
 //	a socket is missing        that queries do not reach its node, if it has port 53
 //	the state is not saved     each part that is not

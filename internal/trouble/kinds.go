@@ -29,31 +29,33 @@ const (
 
 // Names and their servers.
 const (
-	NameDown            Kind = "name-down"
-	AliasFails          Kind = "alias-fails"
-	ServerDown          Kind = "server-down"
-	ServerAtRisk        Kind = "server-at-risk"
-	SourceDown          Kind = "source-down"
-	HosterDown          Kind = "hoster-down"
-	ManyDown            Kind = "many-down"
-	AllChecksFail       Kind = "all-checks-fail"
-	Certificate         Kind = "certificate"
-	CustomerCertificate Kind = "customer-certificate"
-	CertificateExpired  Kind = "certificate-expired"
-	Redirect            Kind = "check"
-	CustomerRedirect    Kind = "customer-redirect"
-	StrictDefault       Kind = "strict-default"
-	Unwatched           Kind = "unwatched"
-	SourceUnmatched     Kind = "source-unmatched"
-	OneServer           Kind = "one-server"
-	NoSpare             Kind = "no-spare"
-	PolicyInvalid       Kind = "policy-invalid"
-	AwaitsReturn        Kind = "awaits-return"
-	WillNotReturn       Kind = "will-not-return"
-	ManyLeft            Kind = "many-left"
-	FailoverUnrecorded  Kind = "failover-unrecorded"
-	DrainStrands        Kind = "drain-strands"
-	DrainSkipped        Kind = "drain-skipped"
+	NameDown             Kind = "name-down"
+	AliasFails           Kind = "alias-fails"
+	ServerDown           Kind = "server-down"
+	ServerAtRisk         Kind = "server-at-risk"
+	SourceDown           Kind = "source-down"
+	HosterDown           Kind = "hoster-down"
+	ManyDown             Kind = "many-down"
+	AllChecksFail        Kind = "all-checks-fail"
+	ProbeRefused         Kind = "probe-refused"
+	CustomerProbeRefused Kind = "customer-probe-refused"
+	Certificate          Kind = "certificate"
+	CustomerCertificate  Kind = "customer-certificate"
+	CertificateExpired   Kind = "certificate-expired"
+	Redirect             Kind = "check"
+	CustomerRedirect     Kind = "customer-redirect"
+	StrictDefault        Kind = "strict-default"
+	Unwatched            Kind = "unwatched"
+	SourceUnmatched      Kind = "source-unmatched"
+	OneServer            Kind = "one-server"
+	NoSpare              Kind = "no-spare"
+	PolicyInvalid        Kind = "policy-invalid"
+	AwaitsReturn         Kind = "awaits-return"
+	WillNotReturn        Kind = "will-not-return"
+	ManyLeft             Kind = "many-left"
+	FailoverUnrecorded   Kind = "failover-unrecorded"
+	DrainStrands         Kind = "drain-strands"
+	DrainSkipped         Kind = "drain-skipped"
 )
 
 // Colos and clients.
@@ -237,6 +239,11 @@ func Table() []Row {
 		finding(HosterDown, Cause, "AS", "many addresses of one hoster do not answer"),
 		finding(ManyDown, Cause, "", "sums up the failures of many servers"),
 		finding(AllChecksFail, Cause, "", "everything fails, so the check may be wrong"),
+		risk(ProbeRefused, Warning, shortWait, "ADDRESS",
+			"a server or an uplink [refuses the probes](../guides/checks.md#a-server-that-refuses-the-probes), so no "+
+				"node can tell whether it works").testedByAll(),
+		risk(CustomerProbeRefused, Warning, shortWait, "ADDRESS",
+			"the same for a [customer](notifications.md#customers). It pages nobody").testedByAll().ofCustomer(),
 		risk(Certificate, Warning, atOnce, "TIME",
 			"a server's certificate has less than a sixth of its life left, and ends at that time"),
 		risk(CustomerCertificate, Warning, atOnce, "TIME",

@@ -19,7 +19,8 @@ const ThisNode = ""
 
 const (
 	atOnce    time.Duration = 0
-	usualWait               = 5 * time.Minute // a reboot or an upgrade takes less
+	shortWait               = 30 * time.Second // visitors may be failing, but a deploy should wake nobody
+	usualWait               = 5 * time.Minute  // a reboot or an upgrade takes less
 )
 
 // Row describes a kind of trouble.
@@ -106,3 +107,6 @@ func ParseID(id string) (kind Kind, subject string) {
 	code, subject, _ := strings.Cut(id, "/")
 	return Kind(code), subject
 }
+
+// IsRefusal reports whether a kind says that something refuses the probes.
+func (k Kind) IsRefusal() bool { return k == ProbeRefused || k == CustomerProbeRefused }
