@@ -20,20 +20,42 @@ type Cause uint8
 
 // The causes. Up to CauseSlow the target is silent, and with the others it has answered.
 const (
-	CauseTimeout     Cause = iota + 1 // no answer in time
-	CauseNoRoute                      // a router or this host says that the path ends
-	CausePacketLoss                   // the handshake had to be repeated
-	CauseOverdue                      // the server has accepted the request, and its page may still come
-	CauseSlow                         // the answer was right, but late
-	CauseRefused                      // the port is closed
-	CauseRateLimit                    // status 429
-	CauseCertificate                  // a bad certificate, unless the observer's clock or authorities are wrong
-	CauseWrongAnswer                  // any other answer that fails the check
+	CauseTimeout       Cause = iota + 1 // no answer in time
+	CauseNoRoute                        // a router or this host says that the path ends
+	CausePacketLoss                     // the handshake had to be repeated
+	CauseOverdue                        // the server has accepted the request, and its page may still come
+	CauseSlow                           // the answer was right, but late
+	CauseRefused                        // the port is closed
+	CauseRateLimit                      // status 429
+	CauseCertificate                    // a bad certificate, unless the observer's clock is wrong
+	CauseWrongAnswer                    // any other answer that fails the check
+	CauseDenied                         // the server does not admit the probe, as with status 403
+	CauseUnknownIssuer                  // the observer cannot trace the certificate to an authority that it knows
 )
 
 // Silent reports whether no answer came from the target in time. Silence can have any reason: the server, an upstream,
 // or the observer's own connection.
 func (c Cause) Silent() bool { return c != 0 && c <= CauseSlow }
+
+// isRefusal reports whether a failure may concern only the probe. Browsers pass filters, have passwords, know other
+// authorities, and fetch a missing intermediate certificate.
+func (c Cause) isRefusal() bool {
+	return c == CauseRateLimit || c == CauseDenied || c == CauseUnknownIssuer
+}
+
+func (c Cause) isOfCertificate() bool { return c == CauseCertificate || c == CauseUnknownIssuer }
+
+// CauseOfStatus returns the cause for an HTTP status that has failed a check.
+func CauseOfStatus(status uint16) Cause {
+	switch status {
+	case http.StatusTooManyRequests:
+		return CauseRateLimit
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusUnavailableForLegalReasons,
+		http.StatusNotAcceptable, http.StatusTeapot: // some filters for bots send the last two
+		return CauseDenied
+	}
+	return CauseWrongAnswer
+}
 
 // This table says in which states each predicate of Vote holds, by the cause of the last probe:
 //
@@ -158,8 +180,12 @@ func (v Vote) Typed() Vote {
 		v.Cause = CausePacketLoss
 	case strings.Contains(text, " route"), strings.HasSuffix(text, "unreachable"):
 		v.Cause = CauseNoRoute
-	case v.Status == http.StatusTooManyRequests:
-		v.Cause = CauseRateLimit
+	case v.Status != 0:
+		v.Cause = CauseOfStatus(v.Status)
+	case text == "the server requires a client certificate":
+		v.Cause = CauseDenied
+	case strings.HasPrefix(text, "certificate from an unknown authority"), text == "certificate lacks its intermediate":
+		v.Cause = CauseUnknownIssuer
 	case strings.HasPrefix(text, "certificate"):
 		v.Cause = CauseCertificate
 	default:
@@ -196,7 +222,8 @@ func portIn(detail string) (namedPort, bool) {
 
 // lacksCause reports whether a caller has left out fields that the Detail of a vote stands for.
 func (v Vote) lacksCause() bool {
-	return (v.Cause == 0 && v.Detail != "") || (v.Cause == CauseSlow && v.Limit == 0)
+	lacksLimit := v.Cause == CauseSlow && v.Limit == 0
+	return v.Detail != "" && (v.Cause == 0 || lacksLimit)
 }
 
 // withCause completes a vote that an exported function takes in.

@@ -26,6 +26,8 @@ func TestReleasedDetailsHaveCauses(t *testing.T) {
 		"connection refused":                     {Cause: CauseRefused},
 		"2001:db8::1 port 80 refuses":            {Cause: CauseRefused},
 		"status 429":                             {Cause: CauseRateLimit, Status: 429},
+		"status 403":                             {Cause: CauseDenied, Status: 403},
+		"certificate from an unknown authority":  {Cause: CauseUnknownIssuer},
 		"status 502":                             {Cause: CauseWrongAnswer, Status: 502},
 		"certificate has expired":                {Cause: CauseCertificate},
 		"the certificate is not for servers":     {Cause: CauseWrongAnswer},

@@ -193,7 +193,7 @@ func (d *damping) repeat(past pastVerdict) Verdict {
 		v.accusers, v.confirmed = before.accusers, before.confirmed
 		v.answers, v.inherited = before.answers, before.inherited
 		v.failure, v.keepsClients = before.failure, before.keepsClients
-		v.replaced = before.replaced
+		v.replaced, v.refusal = before.replaced, before.refusal
 		v.Lossy = before.Lossy && v.Measured == AtRisk && before.failure != 0
 	}
 	return v
@@ -422,6 +422,9 @@ func (d *damping) limitChanges(v, before *Verdict) {
 
 // keep gives a verdict the state of the previous one.
 func (v *Verdict) keep(before *Verdict) {
+	if v.Measured <= Up {
+		v.refusal = before.refusalAfterPass()
+	}
 	v.Measured, v.Turning = before.Measured, true
 	v.keepsClients = before.keepsClients
 	if v.failure == 0 && before.failure != 0 {

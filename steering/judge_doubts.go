@@ -362,7 +362,7 @@ func doubtWrongAnswer(h *hearing, c Counted) (Counted, bool) {
 }
 
 func (h *hearing) mayBeDefect(c Counted) bool {
-	isTypical := c.Vote.Cause == CauseRateLimit || c.Vote.Cause == CauseCertificate
+	isTypical := c.Vote.Cause == CauseRateLimit || c.Vote.Cause.isOfCertificate()
 	isBlocked := c.wasDefect && c.Vote.Status == http.StatusForbidden
 	return isTypical || isBlocked || c.Vote.failure() == h.lines.of(c.Observer, h.target).defect
 }

@@ -49,6 +49,7 @@ func (s *ServiceVerdict) inheritance(now time.Time) *Verdict {
 		Lossy:        s.Lossy,
 		answers:      s.answers,
 		failure:      s.failure,
+		refusal:      s.refusal,
 		damperMemory: damperMemory{measuredSince: s.measuredSince, lastConnected: s.lastConnected},
 		inherited:    true,
 		former:       s.ID,

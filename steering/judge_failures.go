@@ -16,6 +16,10 @@ func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Ti
 	v.Measured, v.Reason = combine(targets)
 	v.byOneNode = worstOf(targets).byOneNode
 	v.failure = failureOf(targets)
+	v.refusal = refusalOf(targets, before)
+	if v.refusal == refusing {
+		v.Reason += "; " + onlyProbes
+	}
 	v.onlyLate = v.Measured == Down && isOnlyLate(targets, before)
 	v.tooLate = v.onlyLate && first.target.Uplink != NoUplink && slices.ContainsFunc(targets, targetVerdict.isTooLate)
 	v.Lossy = first.target.ID&serviceBit != 0 && (first.failsInPart() || first.isSlow)
@@ -135,13 +139,14 @@ func failureOf(targets []targetVerdict) (best gradeSet) {
 //	show that only its own node gets an answer, of three     silent: several paths are unlikely to fail together
 //	show that it works only for its own node                 hidden
 //	show that it works sometimes, or for some nodes          partial
-//	mostly get the page too late, or meet a rate limit       partial
+//	mostly get the page too late                             partial
+//	mostly meet a refusal, and none sees another failure     partial: it may work for visitors
 //	mostly get no answer, but one still waits                unseen
 //	mostly get no answer, from outside                       silent
-//	mostly are refused, or its own node gets nothing         refused
+//	mostly find a closed port, or its own node gets nothing  refused
 //	mostly get a wrong page or certificate                   wrong
 func (t *targetVerdict) grade() gradeSet {
-	failure := commonFailure(t.counted, VoteLossy)
+	failure := t.failure()
 	isSilent, isRefused := failure.Silent(), failure.Cause == CauseRefused
 	waits := slices.ContainsFunc(t.counted, Counted.awaitsPage)
 	reaching := util.Filter(t.counted, func(c Counted) bool { return c.Vote.State != VoteDown || c.Vote.Cause == 0 })
@@ -158,7 +163,7 @@ func (t *targetVerdict) grade() gradeSet {
 		return gradeSilent
 	case worksOnlyForItself:
 		return gradeHidden
-	case len(reaching) > 0, failure.Cause == CauseSlow, failure.Cause == CauseRateLimit:
+	case len(reaching) > 0, failure.Cause == CauseSlow, failure.Cause.isRefusal():
 		return gradePartial
 	case isSilent && waits:
 		return gradeUnseen
@@ -217,18 +222,12 @@ func (v *Verdict) Recovering() bool {
 
 // Slow reports whether the only fault of a server or uplink is that its pages arrive late.
 func (v *Verdict) Slow() bool {
-	return v.Measured > Up && (v.failure == gradeSlow || v.failsOnlyBy(CauseSlow))
+	isLate := v.failure == gradePartial && commonFailure(v.Votes, VoteLossy).Cause == CauseSlow
+	return v.Measured > Up && (v.failure == gradeSlow || isLate)
 }
 
 // TooSlow reports whether the pages of a server in a colo come, but only after visitors have given up.
 func (v *Verdict) TooSlow() bool { return v.tooLate }
-
-// Limited reports whether the server fails its check only because it limits the rate of the probes.
-func (v *Verdict) Limited() bool { return v.Measured > Up && v.failsOnlyBy(CauseRateLimit) }
-
-func (v *Verdict) failsOnlyBy(cause Cause) bool {
-	return v.failure == gradePartial && commonFailure(v.Votes, VoteLossy).Cause == cause
-}
 
 // Hidden reports whether a server is down, although clients may still get its pages. Its own node gets them, or this
 // node has lost it together with other nodes, or its page may still come.

@@ -20,7 +20,7 @@ const (
 	gradeFailing                          // lossy, and may soon be down
 	gradeUnreached                        // this node has no usable vote on it, and gets no answer from it
 	gradeRecovering                       // down, but it works now, and the recovery delay has not ended
-	gradePartial                          // down, but it works at times or for some nodes; or down only by the policy
+	gradePartial                          // down, but it may work for some, or at times; or down only by the policy
 	gradeHidden                           // down: it answers only its own node, so the path may be at fault
 	gradeUnseen                           // down, but not seen to fail: a page is overdue, or the line may be cut
 	gradeWrong                            // down: it answers with a wrong page or certificate

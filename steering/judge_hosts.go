@@ -119,7 +119,13 @@ func compareVotes(a, b Vote) int {
 		}
 		return 1
 	}
-	return cmp.Or(cmp.Compare(a.State, b.State), worse(a)-worse(b))
+	seenToFail := func(v Vote) int {
+		if v.State == VoteDown && v.Cause != 0 && !v.Cause.isRefusal() {
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(a.State, b.State), worse(a)-worse(b), seenToFail(a)-seenToFail(b))
 }
 
 // AddressesToGive returns the addresses that an ALIAS answers with, for one family of a host. It also reports whether
@@ -129,6 +135,7 @@ func compareVotes(a, b Vote) int {
 //	addresses that are lossy
 //	while some wait for their first probe: the last result, without those that are down now
 //	addresses without a vote
+//	addresses that only refuse the probes, which count as down
 //	all addresses
 func AddressesToGive(addresses []Probed, before []netip.Addr) (given []netip.Addr, dead bool) {
 	where := func(fits func(Probed) bool) []netip.Addr {
@@ -148,6 +155,10 @@ func AddressesToGive(addresses []Probed, before []netip.Addr) (given []netip.Add
 		if len(list) > 0 {
 			return list, false
 		}
+	}
+
+	if list := where(func(a Probed) bool { return a.Vote.withCause().Cause.isRefusal() }); len(list) > 0 {
+		return list, true
 	}
 	return in(VoteDown), len(addresses) > 0
 }

@@ -148,6 +148,7 @@ func keepOutWhilePagesHang(d *damping, v Verdict) Verdict {
 	}
 
 	v.onlyLate, v.tooLate = false, false
+	v.refusal = noRefusal
 	if v.Measured != Down {
 		v.Measured, v.Lossy, v.failure = AtRisk, true, gradePartial
 		v.Reason = "some pages never come; " + v.Reason

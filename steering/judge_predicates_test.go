@@ -18,7 +18,7 @@ func TestVotePredicates(t *testing.T) {
 		{CauseTimeout, CauseNoRoute, CausePacketLoss},
 		{CauseOverdue},
 		{CauseSlow},
-		{CauseRefused, CauseRateLimit, CauseCertificate, CauseWrongAnswer},
+		{CauseRefused, CauseRateLimit, CauseCertificate, CauseWrongAnswer, CauseDenied, CauseUnknownIssuer},
 	}
 
 	for name, holds := range map[string]func(Vote) bool{

@@ -136,7 +136,7 @@ func TestQuorumForAddresses(t *testing.T) {
 		{"", "1: timeout; 2: up; lost: up", "down: timeout (1 of 2 nodes: 1)" + oneNode},
 		{"", "1: timeout; 2: timeout; 3: own up; 4: up", "down: timeout (2 of 4 nodes: 1, 2)"},
 		{"", "1: status 429; 2: up", `up: up (seen by one node); only node 1 gets "status 429"`},
-		{"", "1: status 429; 2: status 429; 3: up", "down: status 429 (2 of 3 nodes: 1, 2)"},
+		{"", "1: status 429; 2: status 429; 3: up", "down: status 429 (2 of 3 nodes: 1, 2); " + onlyProbes},
 		{"", "1: certificate has expired", "down: certificate has expired (seen by one node)"},
 		{"", "1: status 503; 2: up; lost: up", "down: status 503 (1 of 2 nodes: 1)"},
 		{"", "1: timeout; 2: up; lost: timeout", "down: timeout (1 of 2 nodes: 1)" + oneNode},

@@ -66,6 +66,7 @@ type Verdict struct {
 	damperMemory
 	answers   bool      // the failed probes got an answer, such as a refusal or a wrong page
 	failure   gradeSet  // the kind of failure while it is down or lossy, see failureOf
+	refusal   refusal   // see Inconclusive
 	byOneNode bool      // only one node finds it silent, see OneNode
 	unchecked bool      // it is a service without a check
 	unreached bool      // this node has no usable vote on it, and gets no answer from it
@@ -360,6 +361,7 @@ func (v *Verdicts) Suppose(down, drained []UplinkIndex) *Verdicts {
 		verdict := &w.Uplinks[u]
 		verdict.Measured, verdict.Ramp, verdict.Families = Down, Ramp{}, nil
 		verdict.Turning, verdict.Stale, verdict.answers = false, false, false
+		verdict.refusal = noRefusal
 		if verdict.State != Drained {
 			verdict.State, verdict.Reason = Down, "assumed down"
 		}

@@ -29,6 +29,7 @@ type replyKey struct{}
 // dialer opens connections for probes.
 type dialer struct {
 	control func(network, address string, c syscall.RawConn) error
+	roots   rootCache
 }
 
 // dial connects to addr. When ctx ends, reads and writes fail. The caller must call the returned function to close the

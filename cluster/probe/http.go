@@ -50,8 +50,7 @@ type httpCheck struct {
 	check  steering.Check
 	dialer *dialer
 	path   *url.URL
-	roots  *x509.CertPool // nil: the system's, which crypto/x509 loads once
-	quirks *quirkCache    // shared with the pages to which it redirects
+	quirks *quirkCache // shared with the pages to which it redirects
 
 	cookies []cookie // from the redirects that have led to this page
 }
@@ -130,6 +129,9 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 
 		secure := tls.Client(conn, config)
 		if err := secure.Handshake(); err != nil { // limited by the connection's deadline
+			if errors.As(err, new(x509.UnknownAuthorityError)) {
+				h.dialer.roots.current(rootsKeptInDoubt) // for the next probe
+			}
 			return handshakeFailure{handshakeError(err, asked)}
 		}
 
@@ -171,7 +173,6 @@ func (h *httpCheck) tlsConfig(addr netip.Addr, q quirks) *tls.Config {
 	config := &tls.Config{
 		ServerName:         withoutPort(h.host(addr)),
 		InsecureSkipVerify: !h.check.Verify,
-		RootCAs:            h.roots,
 		CipherSuites:       ciphers(),
 		NextProtos:         []string{"http/1.1"},
 		Renegotiation:      tls.RenegotiateFreelyAsClient, // some servers renegotiate to request a client certificate
@@ -179,6 +180,9 @@ func (h *httpCheck) tlsConfig(addr netip.Addr, q quirks) *tls.Config {
 		DynamicRecordSizingDisabled: true, // otherwise the request has two parts, and neither fills a packet
 	}
 
+	if h.check.Verify {
+		config.RootCAs = h.dialer.roots.current(rootsKeptCalm)
+	}
 	if q.decline {
 		config.Renegotiation = tls.RenegotiateNever
 	}
@@ -212,7 +216,7 @@ func handshakeError(err error, asked bool) error {
 
 	switch refused := isAlert(err, "remote error: tls: handshake failure"); {
 	case asked && (refused || isAlert(err, "remote error: tls: bad certificate")):
-		return wrongAnswer("the server requires a client certificate")
+		return failure{cause: steering.CauseDenied, text: "the server requires a client certificate"}
 	case refused: // the alert does not say which
 		return wrongAnswer("unsupported key (such as RSA-PSS) or cipher, or unknown name")
 	case strings.HasPrefix(err.Error(), "tls: server selected unsupported protocol version"):

@@ -57,14 +57,14 @@ func (c *followingCheck) run(ctx context.Context, addr netip.Addr) error {
 		}
 
 		// After a wrong answer, visitors may no longer be sent to this page.
-		if err == nil || failureOf(err, addr).cause != steering.CauseWrongAnswer {
+		if err == nil || !failureOf(err, addr).isWrongAnswer() {
 			c.remember(addr, shortcut{known.to, known.left - 1})
 			return err
 		}
 	}
 
 	found, err := follow(ctx, addr, c.first)
-	if err != nil && failureOf(err, addr).cause == steering.CauseWrongAnswer {
+	if err != nil && failureOf(err, addr).isWrongAnswer() {
 		found = shortcut{}
 	}
 	c.remember(addr, found)
@@ -145,7 +145,6 @@ func (h *httpCheck) redirectIn(r response) error {
 	if err != nil {
 		return nil
 	}
-	next.roots = h.roots
 	next.quirks = h.quirks
 	next.cookies = withCookies(h.cookies, r.cookies)
 

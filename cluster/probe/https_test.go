@@ -50,6 +50,11 @@ func newCertificate(t *testing.T, from, until time.Time) (tls.Certificate, *x509
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
+// trust replaces the system's roots.
+func (h *httpCheck) trust(roots *x509.CertPool) {
+	h.dialer.roots.pool, h.dialer.roots.looked = roots, time.Now().Add(time.Hour)
+}
+
 func TestHTTPSVerifies(t *testing.T) {
 	const day = 24 * time.Hour
 	now := time.Now()
@@ -67,7 +72,8 @@ func TestHTTPSVerifies(t *testing.T) {
 		{"another name", -day, day, true, steering.Check{Verify: true, Host: "mail.example.com"}, "certificate is for another name"},
 		{"expired", -2 * day, -day, true, steering.Check{Verify: true}, "certificate has expired"},
 		{"early", day, 2 * day, true, steering.Check{Verify: true}, "certificate is not valid yet"},
-		{"unknown", -day, day, false, steering.Check{Verify: true}, "certificate from an unknown authority"},
+		{"self-signed", -day, day, false, steering.Check{Verify: true}, "certificate is self-signed"},
+		{"untrusted and expired", -2 * day, -day, false, steering.Check{Verify: true}, "certificate has expired"},
 		{"not verified", -2 * day, -day, false, steering.Check{Host: "mail.example.com"}, "passed"},
 		{"verified, but sick", -day, day, true, steering.Check{Verify: true, Path: "/sick"}, "status 500"},
 	} {
@@ -91,7 +97,7 @@ func TestHTTPSVerifies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			h.roots = roots
+			h.trust(roots)
 			if got := try(t, h.run, at.Addr(), longTimeout); got != c.want {
 				t.Errorf("%q, want %q", got, c.want)
 			}
@@ -154,9 +160,10 @@ func TestHTTPSAcceptsWhatBrowsersDo(t *testing.T) {
 			if verify {
 				h.check.Headers = []string{"X-Probe: dns"}
 			}
-			h.roots = x509.NewCertPool()
+			roots := x509.NewCertPool()
+			h.trust(roots)
 			if leaf, err := x509.ParseCertificate(tt.certificate.Certificate[0]); err == nil {
-				h.roots.AddCert(leaf)
+				roots.AddCert(leaf)
 			}
 			if got := try(t, h.run, at.Addr(), longTimeout); got != tt.want {
 				t.Errorf("%s, verify %v: %q, want %q", tt.name, verify, got, tt.want)
@@ -212,6 +219,13 @@ func TestHTTPSNamesFaultOfCertificate(t *testing.T) {
 		"certificate of an issuer has expired":        func(_, c cert) { c.NotAfter = now.Add(-time.Hour) },
 		"certificate is signed with SHA-1 or MD5":     func(c, _ cert) { c.SignatureAlgorithm = x509.ECDSAWithSHA1 },
 		"the issuer may not sign this certificate":    func(_, c cert) { c.PermittedDNSDomains = []string{"net"} },
+		"certificate from an unknown authority":       func(_, c cert) { c.Issuer.CommonName = "new root" },
+		"certificate from an unknown authority, or lacks an intermediate": func(c, _ cert) {
+			c.Issuer.CommonName = "not sent"
+		},
+		"certificate lacks its intermediate": func(c, _ cert) {
+			c.Issuer.CommonName, c.IssuingCertificateURL = "not sent", []string{"http://ca.example/issuer"}
+		},
 		"the certificate is not for servers": func(c, _ cert) {
 			c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 		},
@@ -224,9 +238,10 @@ func TestHTTPSNamesFaultOfCertificate(t *testing.T) {
 		leaf := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, NotAfter: end}
 		issuer := &x509.Certificate{Subject: pkix.Name{CommonName: "issuer"}, NotAfter: end,
 			IsCA: true, BasicConstraintsValid: true}
+		leaf.Issuer, issuer.Issuer = issuer.Subject, pkix.Name{CommonName: "probe test"}
 		spoil(leaf, issuer)
 
-		chain := [][]byte{issue(leaf, issuer.Subject), issue(issuer, pkix.Name{CommonName: "probe test"})}
+		chain := [][]byte{issue(leaf, leaf.Issuer), issue(issuer, issuer.Issuer)}
 		s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		s.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}}
 		s.Config.ErrorLog = discardLog()
@@ -238,7 +253,7 @@ func TestHTTPSNamesFaultOfCertificate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		h.roots = roots
+		h.trust(roots)
 		if got := try(t, h.run, at.Addr(), longTimeout); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -8,8 +9,8 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -50,12 +51,18 @@ func slowerThan(limit time.Duration) failure {
 	return failure{cause: steering.CauseSlow, limit: limit, text: "slow: over " + limit.String()}
 }
 
+func unknownIssuer(text string) failure {
+	return failure{cause: steering.CauseUnknownIssuer, text: text}
+}
+
 func badStatus(status int) failure {
-	f := failure{cause: steering.CauseWrongAnswer, status: uint16(status), text: fmt.Sprint("status ", status)}
-	if status == http.StatusTooManyRequests {
-		f.cause = steering.CauseRateLimit
-	}
-	return f
+	code := uint16(status)
+	return failure{cause: steering.CauseOfStatus(code), status: code, text: fmt.Sprint("status ", status)}
+}
+
+// isWrongAnswer reports whether the server has answered, but not with the page.
+func (f failure) isWrongAnswer() bool {
+	return f.cause == steering.CauseWrongAnswer || f.cause == steering.CauseDenied
 }
 
 func failureIn(v steering.Vote) failure { return failure{v.Cause, v.Status, v.Limit, v.Detail} }
@@ -199,7 +206,7 @@ func certificateProblem(err error, now time.Time) failure {
 	ofIssuer := errors.As(err, &invalid) && errors.As(err, &chain) && len(chain.UnverifiedCertificates) > 0 &&
 		!invalid.Cert.Equal(chain.UnverifiedCertificates[0])
 
-	// The judge suspects the node's own clock or authorities only after badCertificate.
+	// The judge suspects the node's own clock or authorities only after badCertificate and unknownIssuer.
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && now.Before(invalid.Cert.NotBefore):
 		return badCertificate("certificate is not valid yet")
@@ -216,7 +223,7 @@ func certificateProblem(err error, now time.Time) failure {
 	case errors.As(err, &authority) && strings.Contains(err.Error(), "insecure algorithm"):
 		return badCertificate("certificate is signed with SHA-1 or MD5")
 	case errors.As(err, &authority):
-		return badCertificate("certificate from an unknown authority")
+		return issuerProblem(sentIn(err))
 	case errors.As(err, &name) && len(name.Certificate.DNSNames)+len(name.Certificate.IPAddresses) == 0:
 		return badCertificate("certificate has no subject alternative name")
 	case errors.As(err, &name):
@@ -230,6 +237,36 @@ func certificateProblem(err error, now time.Time) failure {
 		return wrongAnswer("malformed certificate")
 	}
 	return failure{}
+}
+
+// sentIn returns the certificates that the server has sent in a handshake that failed with err.
+func sentIn(err error) []*x509.Certificate {
+	if chain, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return chain.UnverifiedCertificates
+	}
+	return nil
+}
+
+// issuerProblem says why a certificate leads to no known root. The first matching row applies:
+//
+//	the certificate                     problem
+//	is its own issuer                   self-signed: browsers refuse it, too
+//	comes with its issuer               unknown authority
+//	says where to fetch its issuer      missing intermediate: most browsers fetch it
+//	other                               either of the last two
+func issuerProblem(sent []*x509.Certificate) failure {
+	const unknown = "certificate from an unknown authority"
+	isIssuer := func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, sent[0].RawIssuer) }
+
+	switch at := slices.IndexFunc(sent, isIssuer); {
+	case at == 0:
+		return badCertificate("certificate is self-signed")
+	case at > 0, len(sent) == 0:
+		return unknownIssuer(unknown)
+	case len(sent[0].IssuingCertificateURL) > 0:
+		return unknownIssuer("certificate lacks its intermediate")
+	}
+	return unknownIssuer(unknown + ", or lacks an intermediate")
 }
 
 // clip shortens a text to maxDetail octets of valid UTF-8.

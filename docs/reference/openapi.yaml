@@ -3393,6 +3393,9 @@ components:
         hoster:
           description: 'AS number of the failing hoster that explains the verdict; 0: none'
           type: integer
+        inconclusive:
+          description: it is not up only because probes were refused, so it may work
+          type: boolean
         limited:
           description: it fails only because it answers the probes with status 429
           type: boolean
@@ -3476,6 +3479,7 @@ components:
         - probe_time
         - limited
         - silent
+        - inconclusive
       type: object
     ServiceCounts:
       description: ServiceCounts has the numbers of probed addresses, by verdict. An address counts once for each of its checks.
@@ -3492,6 +3496,9 @@ components:
         drained:
           description: by a drain of the address
           type: integer
+        inconclusive:
+          description: 'of those that are down: their probes were only refused'
+          type: integer
         total:
           description: all
           type: integer
@@ -3505,6 +3512,7 @@ components:
         - drained
         - unknown
         - cause
+        - inconclusive
       type: object
     Session:
       description: Session is the result of POST /v1/session. Requests need its key together with its cookie.
@@ -4283,6 +4291,12 @@ components:
             - $ref: '#/components/schemas/Families'
             - type: "null"
           description: 'null: IPv4 and IPv6 answers use the same verdict'
+        inconclusive:
+          description: it is not up only because probes were refused, so it may work
+          type: boolean
+        loss_in_doubt:
+          description: many connections fail, but it is not known yet whether a move would help
+          type: boolean
         lossy:
           description: 'many connections fail: clients are sent elsewhere'
           type: boolean
@@ -4334,6 +4348,8 @@ components:
         - lossy
         - failing
         - families
+        - inconclusive
+        - loss_in_doubt
       type: object
     Upstream:
       description: Upstream is the verdict on an upstream.

@@ -72,6 +72,8 @@ type ServiceCounts struct {
 	Drained int    `json:"drained"` // by a drain of the address
 	Unknown int    `json:"unknown"` // no vote yet
 	Cause   string `json:"cause"`   // why most probes of those that are down fail; "": not known
+
+	Inconclusive int `json:"inconclusive"` // of those that are down: their probes were only refused
 }
 
 // Left is an address or colo that the clients of a name with return=manual have left in a failover.
@@ -132,7 +134,8 @@ type Uplink struct {
 	Failing  float64   `json:"failing"`  // share of connections that fail, beyond what the observers lose elsewhere, 0 to 1
 	Families *Families `json:"families"` // null: IPv4 and IPv6 answers use the same verdict
 
-	LossInDoubt bool `json:"loss_in_doubt"` // many connections fail, but it is not known yet whether a move would help
+	Inconclusive bool `json:"inconclusive"`  // it is not up only because probes were refused, so it may work
+	LossInDoubt  bool `json:"loss_in_doubt"` // many connections fail, but it is not known yet whether a move would help
 }
 
 // Families has the verdicts for IPv4 and IPv6, if both are probed. Answers use these verdicts.
@@ -168,6 +171,8 @@ type Service struct {
 	ProbeTime string `json:"probe_time"` // of this node's recent probes, while it is slow; "": not slow, or not known
 	Limited   bool   `json:"limited"`    // it fails only because it answers the probes with status 429
 	Silent    bool   `json:"silent"`     // its probes get no answer at all
+
+	Inconclusive bool `json:"inconclusive"` // it is not up only because probes were refused, so it may work
 }
 
 // RateLimitAdvice says what to do about a server that answers the probes with status 429.

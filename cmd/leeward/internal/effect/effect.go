@@ -69,7 +69,7 @@ type target struct {
 
 func (t target) drained() bool { return t.verdict.State == steering.Drained }
 func (t target) usable() bool  { return t.verdict.Usable() }
-func (t target) passes() bool  { return t.works() && t.verdict.Measured != steering.Unknown }
+func (t target) refuses() bool { return t.verdict.RefusesProbes() }
 func (t target) failed() bool  { return !t.healthy() && !t.drained() }
 
 func (t target) healthy() bool {
@@ -77,15 +77,20 @@ func (t target) healthy() bool {
 	return usable && !t.left && !t.avoided
 }
 
-// works reports whether a client that gets the target is served, at least in part.
+// passes reports whether probes show that the target works.
+func (t target) passes() bool {
+	return t.works() && t.verdict.Measured != steering.Unknown && !t.refuses()
+}
+
+// works reports whether a client that gets the target is served, at least in part, or may well be.
 func (t target) works() bool {
 	answers := t.verdict.Measured != steering.Down || t.verdict.Recovering() || t.strained()
 	return t.flaw == 0 && answers && !t.verdict.TooSlow()
 }
 
-// strained reports whether clients get their pages, although the probes are answered late, or meet a rate limit.
+// strained reports whether clients may get their pages, although the probes are answered late, or refused.
 func (t target) strained() bool {
-	return (t.verdict.Slow() || t.verdict.Limited()) && !t.verdict.TooSlow()
+	return (t.verdict.Slow() || t.refuses()) && !t.verdict.TooSlow()
 }
 
 // overloaded reports whether a target keeps its clients although they give up on its pages.
@@ -287,6 +292,7 @@ func (r *Report) decide(names dnsserver.NameGroup, depth int) group {
 		g.level, g.untested = api.EffectMoved, !slices.ContainsFunc(given, target.passes)
 	case slices.ContainsFunc(g.absent, target.failed):
 		g.level = api.EffectAtRisk
+		g.untested = slices.ContainsFunc(given, target.refuses) && !slices.ContainsFunc(given, target.passes)
 	case g.absent != nil:
 		g.level = api.EffectMaintenance
 	default:
@@ -349,6 +355,9 @@ func (r *Report) target(reach *steering.Reach, run steering.Run) target {
 	t := target{reach: reach, run: run, verdict: v.On(reach, run)}
 	if reach.HasHosts() {
 		t.flaw = reach.FlawOf(run, steering.Client{}, v)
+	}
+	if t.refuses() {
+		t.flaw &^= steering.DeadIPv4 | steering.DeadIPv6
 	}
 	if r.unreached(t) && t.healthy() {
 		t.avoided = slices.ContainsFunc(reach.Runs(), func(other steering.Run) bool {
@@ -565,7 +574,7 @@ func (r *Report) Levels() iter.Seq2[zones.Name, string] {
 func (r *Report) Serving() iter.Seq2[zones.Name, []string] {
 	return func(yield func(zones.Name, []string) bool) {
 		for _, g := range r.groups {
-			if !slices.Contains([]state{slowOn, limitedOn, inPart, upAgain}, g.state) {
+			if !slices.Contains([]state{slowOn, limitedOn, refusingOn, inPart, upAgain}, g.state) {
 				continue
 			}
 			for _, name := range g.Names {
@@ -583,6 +592,14 @@ func (r *Report) ServedAnyway(name zones.Name) string {
 	g, _ := r.find(name)
 	return servedAnyway[g.state]
 }
+
+// OnRefusingServer reports whether the clients of a name get a server that refuses the probes.
+func (r *Report) OnRefusingServer(name zones.Name) bool {
+	g, _ := r.find(name)
+	return g.onRefusingServer()
+}
+
+func (g *group) onRefusingServer() bool { return g.state == limitedOn || g.state == refusingOn }
 
 // Minimum returns min= of a name's policy if that keeps clients from a healthy target, and otherwise 0.
 func (r *Report) Minimum(name zones.Name) int {

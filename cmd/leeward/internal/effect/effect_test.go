@@ -168,6 +168,15 @@ func TestFirstLine(t *testing.T) {
 			"www is probably up, on the primary (192.0.2.10): " +
 				"the primary (192.0.2.10) answers the probes with 429, the standby (198.51.100.20) answers 503"},
 
+		// Servers that refuse the probes.
+		{two, b + "=status 403", "at-risk",
+			"www is up, but may have no standby: the standby (198.51.100.20) answers the probes with 403"},
+		{two, a + "=status 403", "moved",
+			"www is up, now on the standby (198.51.100.20). The primary (192.0.2.10) answers the probes with 403"},
+		{two, aRefuses + ";" + b + "=certificate lacks its intermediate", "moved",
+			"www is on the standby (198.51.100.20), and not known to work. The primary (192.0.2.10) refuses " +
+				"connections, the standby (198.51.100.20) cannot be verified (certificate lacks its intermediate)"},
+
 		// Drains beside failures.
 		{two, a + "=drained;" + aRefuses, "maintenance",
 			"www is on the standby (198.51.100.20) until 04:00 UTC: new disk"},

@@ -53,12 +53,15 @@ var (
 	nowOn     = state(&[2]string{"is up, now on WHERE", "are up, now on WHERE"})
 	elsewhere = state(&[2]string{"is up, but has lost servers", "are up, but have lost servers"})
 
-	noStandby   = state(&[2]string{"is up, but has no standby", "are up, but have no standby"})
-	slowOn      = state(&[2]string{"is up, but slow, on WHERE", "are up, but slow, on WHERE"})
-	limitedOn   = state(&[2]string{"is probably up, on WHERE", "are probably up, on WHERE"})
-	mayBeDown   = state(&[2]string{"may be down", "may be down"})
-	lessServers = state(&[2]string{"is up, but has lost a server", "are up, but have lost a server"})
-	lessStandby = state(&[2]string{"is up, but has lost a standby", "are up, but have lost a standby"})
+	noStandby     = state(&[2]string{"is up, but has no standby", "are up, but have no standby"})
+	slowOn        = state(&[2]string{"is up, but slow, on WHERE", "are up, but slow, on WHERE"})
+	limitedOn     = state(&[2]string{"is probably up, on WHERE", "are probably up, on WHERE"})
+	refusingOn    = state(&[2]string{"is on WHERE, and not known to work", "are on WHERE, and not known to work"})
+	notAllKnown   = state(&[2]string{"is not known to work", "are not all known to work"})
+	unsureStandby = state(&[2]string{"is up, but may have no standby", "are up, but may have no standby"})
+	mayBeDown     = state(&[2]string{"may be down", "may be down"})
+	lessServers   = state(&[2]string{"is up, but has lost a server", "are up, but have lost a server"})
+	lessStandby   = state(&[2]string{"is up, but has lost a standby", "are up, but have lost a standby"})
 
 	isOn      = state(&[2]string{"is on WHERE", "are on WHERE"})
 	onDrained = state(&[2]string{"has only drained servers, and stays on WHERE",
@@ -82,7 +85,6 @@ var mixed = map[string]state{
 var servedAnyway = map[state]string{
 	upAgain:   "clients get a server that works again; it counts as up after its recovery delay",
 	slowOn:    "clients get their pages, but slowly",
-	limitedOn: "clients get a server that limits the rate of the probes",
 	mayBeDown: "the probes cannot tell whether clients reach their server",
 }
 
@@ -127,10 +129,14 @@ func (r *Report) howUp(g *group, main *steering.Reach, given []target) (state, [
 		return slowOn, r.places(given)
 	case first.verdict.Limited():
 		return limitedOn, r.places(given)
+	case first.refuses():
+		return refusingOn, r.places(given)
 	case g.level == api.EffectAtRisk && slices.ContainsFunc(util.Filter(g.absent, inService), r.hasNeighbour):
 		return lessServers, nil
 	case g.level == api.EffectAtRisk && len(r.places(healthy)) > len(on):
 		return lessStandby, nil
+	case g.level == api.EffectAtRisk && slices.ContainsFunc(g.absent, target.refuses):
+		return unsureStandby, nil
 	case g.level == api.EffectAtRisk:
 		return noStandby, nil
 	case first.verdict.Recovering():
@@ -289,6 +295,9 @@ func (r *Report) describe(e api.Effect, groups []*group) string {
 		s = mixed[e.Level]
 		if s == lessStandby && slices.ContainsFunc(groups, func(g *group) bool { return g.state == lessServers }) {
 			s = lessServers
+		}
+		if slices.ContainsFunc(groups, (*group).onRefusingServer) {
+			s = notAllKnown
 		}
 		if len(strays) > 0 && e.Level != api.EffectDown {
 			s = notLive
@@ -457,8 +466,8 @@ func (r *Report) cause(t target) string {
 		return "does not answer this node, whose own line may be at fault"
 	case t.verdict.Slow():
 		return "is slow"
-	case t.verdict.Limited():
-		return "answers the probes with 429"
+	case t.refuses():
+		return refusalOf(t.verdict.Refusal())
 	case t.vouchedFor():
 		return "answers its own node, but no other"
 	case t.verdict.Usable():
@@ -481,6 +490,17 @@ func (r *Report) cause(t target) string {
 	default:
 		return "fails its check (" + failure.Detail + ")"
 	}
+}
+
+// refusalOf says how a target refuses the probes.
+func refusalOf(failure steering.Vote) string {
+	switch {
+	case failure.Status != 0:
+		return fmt.Sprint("answers the probes with ", failure.Status)
+	case failure.Cause == steering.CauseUnknownIssuer:
+		return "cannot be verified (" + failure.Detail + ")"
+	}
+	return "refuses the probes"
 }
 
 // maintenance returns the end and the reason of the drain that affects some groups and lasts longest.

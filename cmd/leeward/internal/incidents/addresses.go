@@ -3,6 +3,7 @@ package incidents
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math/bits"
 	"net/netip"
 	"slices"
@@ -40,6 +41,7 @@ type failure struct {
 // addressTracker turns the verdicts on services into reports. Its work grows with the services that fail.
 type addressTracker struct {
 	failures map[steering.TargetID]*failure
+	unsure   map[string]bool // subjects that refuse the probes: no incident begins, and none ends
 	started  time.Time
 	lastNew  time.Time         // when the newest failure was seen
 	sizes    map[string]growth // by subject that this node has concluded, and that has not ended in the log
@@ -120,10 +122,11 @@ func subjectOf(n *steering.Network, s steering.Service) string {
 }
 
 // update finds the present failures. An address that is at risk but keeps its clients is none, unless it
-// failed before.
+// failed before. Nor is one that refuses the probes, which is a risk.
 func (t *addressTracker) update(s *Snapshot) {
 	before, v := t.failures, s.View.Verdicts
 	t.failures, t.started = make(map[steering.TargetID]*failure, len(before)), cmp.Or(t.started, s.At)
+	t.unsure = map[string]bool{}
 	if v == nil {
 		return
 	}
@@ -132,6 +135,9 @@ func (t *addressTracker) update(s *Snapshot) {
 		f := before[service.ID]
 		switch {
 		case service.Measured <= steering.Up:
+			continue
+		case service.Inconclusive() && (f == nil || f.under == ""):
+			t.unsure[subjectOf(s.View.Network, service.Service)] = true
 			continue
 		case f != nil:
 		case service.Measured == steering.AtRisk && !service.Lossy && service.ByAddress():
@@ -154,7 +160,7 @@ func (t *addressTracker) update(s *Snapshot) {
 func (t *addressTracker) group(
 	s *Snapshot, logged map[string]bool, budget int,
 ) (groups map[string][]*failure, busy map[string]bool) {
-	groups, busy = map[string][]*failure{}, map[string]bool{}
+	groups, busy = map[string][]*failure{}, maps.Clone(t.unsure)
 	var waiting []*failure
 	atHoster := map[*steering.HosterVerdict][]*failure{}
 	for _, f := range t.failures {

@@ -321,3 +321,20 @@ func TestNewNodeEndsNoIncident(t *testing.T) {
 	h.run(2 * waitLimit) // the address was really removed
 	h.expect(1)
 }
+
+func TestRefusalNeitherBeginsNorEndsAnIncident(t *testing.T) {
+	h := newHosting(t)
+	ids := h.customers(20, 1)
+	h.set(ids, "status 403", 1)
+	h.run(time.Minute)
+	h.expect(0)
+
+	h.set(ids, "status 502", 1)
+	h.run(time.Minute)
+	h.expect(1, "10.20.0.0 is down: status 502")
+
+	h.tracker = addressTracker{} // as if another node had reported it
+	h.set(ids, "status 403", 1)
+	h.run(2 * time.Minute)
+	h.expect(1, "10.20.0.0 is down: status 502")
+}

@@ -47,7 +47,7 @@ func IsExplainedByRisk(risk risks.Risk, open []risks.Risk) bool {
 }
 
 // isExplainedByIncident reports whether an incident from the last week explains a risk. When a node returns, the
-// incident may end a moment before the risk.
+// incident may end a moment before the risk. Nodes of release 0.6.0 open an incident for a refusal of the probes.
 func (r *Recorder) isExplainedByIncident(risk risks.Risk, now time.Time) bool {
 	effect := risk.Trouble()
 	if effect.Kind == trouble.NodeGone {
@@ -56,9 +56,13 @@ func (r *Recorder) isExplainedByIncident(risk risks.Risk, now time.Time) bool {
 
 	isCause := func(e incident.Event) bool {
 		isSilence := e.Silent || e.Kind == incident.Node
-		return isSilence && trouble.Explains(troubleOf(&e), effect)
+		return (isSilence || effect.Kind.IsRefusal()) && trouble.Explains(troubleOf(&e), effect)
 	}
 	tells := func(i incident.Incident) bool {
+		if effect.Kind.IsRefusal() && !i.Open && i.End.Before(risk.Since) { // the server has worked in between
+			return false
+		}
+
 		isPresent := i.Open || now.Sub(i.End) < waitNode
 		return isPresent && now.Sub(i.Start) < sentKept && slices.ContainsFunc(i.Events, isCause)
 	}

@@ -133,7 +133,7 @@ func (s linkState) String() string {
 
 func linkStateOf(v *steering.Verdict) linkState {
 	switch state, known := measuredState(v); {
-	case !known:
+	case !known, v.Inconclusive(): // a refusal of the probes is a risk
 		return unknown
 	case state == steering.Down:
 		return down

@@ -316,6 +316,9 @@ func VerdictCell(verdict steering.State, stale bool) Coloured {
 	return Coloured{verdict.String(), verdictColours[verdict]}
 }
 
+// inconclusiveCell stands for the verdict on something that only refuses the probes.
+func inconclusiveCell() Coloured { return Coloured{"unclear", verdictColours[steering.AtRisk]} }
+
 func (show StatusParts) printUplinks(out *Screen, s api.Status) {
 	type uplink struct {
 		name string
@@ -330,7 +333,11 @@ func (show StatusParts) printUplinks(out *Screen, s api.Status) {
 	list, more := worstRows(show, all, mostRows, func(u uplink) int { return verdictRank(u.Verdict) })
 	t := OptionalTable(out, "uplink", "verdict", "since", "reason")
 	for _, u := range list {
-		t.Row(u.name, VerdictCell(u.Verdict, u.Stale), Time(u.Since), u.Reason)
+		verdict := VerdictCell(u.Verdict, u.Stale)
+		if u.Inconclusive && u.Verdict == steering.Down {
+			verdict = inconclusiveCell()
+		}
+		t.Row(u.name, verdict, Time(u.Since), u.Reason)
 		if show.Votes {
 			printVotes(t, u.Votes)
 		}
@@ -409,6 +416,9 @@ func (show StatusParts) printServices(out *Screen, s api.Status) {
 		if v.Slow && v.Verdict == steering.AtRisk && !v.Stale {
 			verdict = Coloured{v.Slowness(), verdictColours[v.Verdict]}
 		}
+		if v.Inconclusive && v.Verdict == steering.Down {
+			verdict = inconclusiveCell()
+		}
 		t.Row(what, verdict, Time(v.Since), v.Reason)
 		if show.Votes {
 			printVotes(t, v.Votes)
@@ -418,7 +428,7 @@ func (show StatusParts) printServices(out *Screen, s api.Status) {
 
 	if all := s.ServiceCounts; all.Total > len(s.Services) {
 		fmt.Fprintf(out, "the worst %d of %d: %d down, %d at risk, %d drained, %d unknown; all are in /metrics\n",
-			len(list), all.Total, all.Down, all.AtRisk, all.Drained, all.Unknown)
+			len(list), all.Total, all.Down-all.Inconclusive, all.AtRisk, all.Drained, all.Unknown+all.Inconclusive)
 	} else {
 		show.rest(out, more)
 	}

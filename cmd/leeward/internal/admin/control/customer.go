@@ -78,6 +78,7 @@ func (c *Customer) Status() api.Status {
 	f := &api.Findings{}
 	nameProblems(f, st, effects)
 	serviceProblems(f, st, c.view)
+	refusals{view: c.view, name: c.part.NameServices}.report(f, trouble.CustomerProbeRefused, refusing(all))
 	c.control.unrecordedProblems(f, c.hasName)
 	f.DropAdvice() // it is for operators
 	c.control.Health.ProblemsOf(f, slices.Collect(maps.Keys(verdicts)))

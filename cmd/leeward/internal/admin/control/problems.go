@@ -96,6 +96,9 @@ func nameProblems(f *api.Findings, st api.Status, effects *effect.Report) {
 			f.Add(trouble.NameDown, known, "%s: fewer than min=%d addresses are up", name, least)
 			continue
 		}
+		if effects.OnRefusingServer(derive.Name(n.Name)) { // the server has a risk
+			continue
+		}
 		if words := effects.ServedAnyway(derive.Name(n.Name)); words != "" {
 			f.Add(trouble.NameDown, known, "%s: %s", name, words)
 			continue
@@ -157,7 +160,7 @@ func healthProblems(f *api.Findings, st api.Status) {
 			}
 		}
 	}
-	isDown := func(u api.Uplink) bool { return u.Measured == steering.Down }
+	isDown := func(u api.Uplink) bool { return u.Measured == steering.Down && !u.Inconclusive }
 	if all := allUplinks(st.Colos); len(all) > 1 && util.Count(all, isDown) == len(all) {
 		f.Add(trouble.AllChecksFail, trouble.ThisNode, "all %d uplinks fail their checks", len(all)).Do(doubtTheChecks)
 	}
@@ -245,7 +248,7 @@ func uplinkProblems(f *api.Findings, colos []api.Colo) {
 				steering.Down:   trouble.UplinkDown,
 				steering.AtRisk: trouble.UplinkAtRisk,
 			}
-			if kind, fails := kinds[u.Verdict]; fails {
+			if kind, fails := kinds[u.Verdict]; fails && !u.Inconclusive {
 				since := util.Clock(u.Since, time.Now())
 				found := f.Add(kind, name, "uplink %s is %s since %s: %s", name, u.Verdict, since, u.Reason).
 					At(trouble.Site{Upstreams: u.Upstreams})

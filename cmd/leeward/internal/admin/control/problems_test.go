@@ -159,19 +159,17 @@ func TestAddressesThatWorkInPartOrAgain(t *testing.T) {
 	}
 }
 
-func TestRateLimitNeedsNoRepair(t *testing.T) {
-	st := api.Status{ServiceCounts: api.ServiceCounts{Total: 4, Down: 4}}
+func TestRefusalIsNoFailure(t *testing.T) {
+	st := api.Status{ServiceCounts: api.ServiceCounts{Total: 4, Down: 4, Inconclusive: 4}}
 	for _, s := range []api.Service{{}, {Colo: "ams", Address: "192.0.2.1"}, {Source: "east"}, {Source: "east"}} {
-		s.Verdict, s.Limited = steering.Down, true
+		s.Verdict, s.Inconclusive = steering.Down, true
 		st.Services = append(st.Services, s)
 	}
 
 	f := &api.Findings{}
 	allChecksFail(f, st)
 	serviceProblems(f, st, nil)
-
-	isWrong := func(f api.Finding) bool { return f.Do != api.RateLimitAdvice }
-	if got := f.ByLevel(); len(got) != 3 || slices.ContainsFunc(got, isWrong) {
+	if got := f.ByLevel(); len(got) != 0 {
 		t.Errorf("%+v", got)
 	}
 }

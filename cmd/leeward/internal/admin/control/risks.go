@@ -26,15 +26,18 @@ func (c *Control) FindRisks(f *api.Findings) {
 	}
 	c.replacementProblems(f)
 	c.oneServerProblems(f)
-	c.certificateProblems(f)
+	ofCustomer := c.customerServices()
+	c.Health.CertificateProblems(f, ofCustomer)
+	c.refusalProblems(f, ofCustomer)
 	c.stateProblems(f)
 }
 
-func (c *Control) certificateProblems(f *api.Findings) {
+// customerServices returns a function that reports whether only names of customers use a service.
+func (c *Control) customerServices() func(steering.TargetID) bool {
 	// Without incidents.own_zones, any token may be the operator's own.
 	hasCustomers := c.Settings.InForce().Config.Incidents.OwnZones != nil
 	theirs := sync.OnceValue(func() map[steering.TargetID]bool { return c.Effects().CustomerServices() })
-	c.Health.CertificateProblems(f, func(id steering.TargetID) bool { return hasCustomers && theirs()[id] })
+	return func(id steering.TargetID) bool { return hasCustomers && theirs()[id] }
 }
 
 // stateProblems reports one risk for all parts of the state that cannot be saved. These must be among the findings.

@@ -37,7 +37,7 @@ const doubtTheChecks = "repair a server now. If the servers work, only the check
 // allChecksFail reports that all addresses fail their checks. Then the check is often wrong.
 func allChecksFail(f *api.Findings, st api.Status) {
 	all := st.ServiceCounts
-	works := func(s api.Service) bool { return s.Recovering || s.Slow || s.Limited }
+	works := func(s api.Service) bool { return s.Recovering || s.Slow || s.Inconclusive }
 	anyWorks := slices.ContainsFunc(st.Services, works)
 	if all.Total > 1 && all.Down == all.Total && st.Names.Unhealthy == st.Names.Total && !anyWorks {
 		f.Add(trouble.AllChecksFail, trouble.ThisNode, "all %s fail their checks", checked(st)).Do(doubtTheChecks)
@@ -58,9 +58,12 @@ func serviceProblems(f *api.Findings, st api.Status, view *dnsserver.View) {
 		return s.Verdict == steering.Down || s.Verdict == steering.AtRisk
 	})
 	counts := st.ServiceCounts
-	if len(byServer(bad, view)) > mostLines || counts.Down+counts.AtRisk > len(bad) {
+	areSomeUnlisted := counts.Down+counts.AtRisk > max(len(bad), counts.Inconclusive)
+
+	bad = slices.DeleteFunc(bad, func(s api.Service) bool { return s.Inconclusive && !s.Recovering }) // see refusals.go
+	if len(byServer(bad, view)) > mostLines || areSomeUnlisted {
 		f.Add(trouble.ManyDown, trouble.ThisNode, "%d of %s are down, and %d at risk%s",
-			counts.Down, checked(st), counts.AtRisk, becauseOf(counts.Cause))
+			counts.Down-counts.Inconclusive, checked(st), counts.AtRisk, becauseOf(counts.Cause))
 	}
 
 	bad = slices.DeleteFunc(bad, func(s api.Service) bool { return f.Explains(troubleOf(s)) })
@@ -106,14 +109,14 @@ type failedServer []api.Service
 // byServer groups failed services by their server and their condition. It keeps their order.
 func byServer(services []api.Service, view *dnsserver.View) (list []failedServer) {
 	type key struct {
-		server                    string
-		verdict                   steering.State
-		recovering, slow, limited bool
+		server           string
+		verdict          steering.State
+		recovering, slow bool
 	}
 
 	index := map[key]int{}
 	for _, s := range services {
-		k := key{serverOf(s, view), s.Verdict, s.Recovering, s.Slow, s.Limited}
+		k := key{serverOf(s, view), s.Verdict, s.Recovering, s.Slow}
 		at, known := index[k]
 		if !known {
 			at = len(list)
@@ -168,12 +171,12 @@ func (server failedServer) report(f *api.Findings) {
 	case s.Check == steering.UplinkCheck:
 		text = fmt.Sprintf("server %s in %s is %s since %s: %s", server.label(), uplinkOf(s), s.Verdict, since,
 			s.Reason)
-		do = adviceOn(s, "the server "+server.label())
+		do = "check the server " + server.label()
 	case !s.ByAddress && s.Colo != "":
 		checks := firstOf(server.checks())
 		text = fmt.Sprintf("%s of %s in %s is %s since %s: %s", checks, server.label(), uplinkOf(s), s.Verdict, since,
 			s.Reason)
-		do = adviceOn(s, "the service "+checks+" in "+s.Colo)
+		do = "check the service " + checks + " in " + s.Colo
 	default:
 		text, do = server.describe(s)
 		text = server.names() + ": " + server.label() + " " + text
@@ -193,8 +196,6 @@ func (server failedServer) describe(s api.Service) (text, do string) {
 		return "works again, and waits out its recovery delay", ""
 	case s.Slow:
 		return "is " + s.Slowness(), "check the load of the server " + server.label()
-	case s.Limited:
-		return "limits the rate of the probes: " + s.Reason, api.RateLimitAdvice
 	}
 
 	text = fmt.Sprintf("is %s: %s", s.Verdict, s.Reason)
@@ -252,14 +253,6 @@ func (server failedServer) names() string {
 	return strings.Join(first, ", ")
 }
 
-// adviceOn says what to do about a failed service. suspect names what to check, unless a rate limit is the cause.
-func adviceOn(s api.Service, suspect string) string {
-	if s.Limited {
-		return api.RateLimitAdvice
-	}
-	return "check " + suspect
-}
-
 // sumUpSources reports each source with several failed checks in one line, and returns the other failed services.
 func sumUpSources(f *api.Findings, bad []api.Service) []api.Service {
 	of := map[string][]api.Service{}
@@ -272,7 +265,7 @@ func sumUpSources(f *api.Findings, bad []api.Service) []api.Service {
 		first := of[source][0]
 		f.Add(trouble.SourceDown, source, "source %s fails several checks, such as %s of %s: %s",
 			source, steering.ShortCheck(first.Check), first.Address, first.Reason).
-			Do("%s", adviceOn(first, "the servers of the source "+source))
+			Do("check the servers of the source %s", source)
 	}
 	return slices.DeleteFunc(bad, func(s api.Service) bool { return of[s.Source] != nil })
 }

@@ -26,10 +26,13 @@ func (c *Control) services(
 ) ([]api.Service, api.ServiceCounts) {
 	var byState [steering.Drained + 1][]*steering.ServiceVerdict
 	var count [steering.Drained + 1]int
-	total := 0
+	total, inconclusive := 0, 0
 	for s := range all {
 		if s.Check == "" {
 			continue
+		}
+		if s.State == steering.Down && s.Inconclusive() {
+			inconclusive++
 		}
 		if total, count[s.State] = total+1, count[s.State]+1; count[s.State] <= allServicesUpTo {
 			byState[s.State] = append(byState[s.State], new(*s))
@@ -40,6 +43,7 @@ func (c *Control) services(
 	down := util.Map(byState[steering.Down], func(s *steering.ServiceVerdict) *steering.Verdict { return &s.Verdict })
 	counts := api.ServiceCounts{Total: total, Down: count[steering.Down], AtRisk: count[steering.AtRisk],
 		Drained: count[steering.Drained], Unknown: count[steering.Unknown], Cause: steering.CommonCause(down)}
+	counts.Inconclusive = inconclusive
 	if total > allServicesUpTo {
 		worst = worst[:api.ListedFirst]
 	}
@@ -82,6 +86,7 @@ func service(n *steering.Network, s *steering.ServiceVerdict, names *dnsserver.S
 		Verdict: s.State, Measured: s.Measured, Reason: s.Reason, Since: s.Since.Truncate(time.Second), Stale: s.Stale,
 		Names: util.NotNil(names.First), NamesTotal: names.Total, ByAddress: names.ByAddress, Ramp: ramp(s.Ramp), Votes: []api.Vote{},
 		Lossy: s.Lossy, Recovering: s.Recovering(), Slow: s.Slow(), Limited: s.Limited(), Silent: s.Silent(),
+		Inconclusive: s.Inconclusive(),
 	}
 	for _, counted := range s.Votes {
 		shown.Votes = append(shown.Votes, vote(counted, s.Label()))

@@ -80,7 +80,7 @@ func colos(n *steering.Network, v *steering.Verdicts) []api.Colo {
 		shown := api.Uplink{Upstreams: uplink.Upstreams, Verdict: verdict.State, Measured: verdict.Measured,
 			Reason: verdict.Reason, Since: verdict.Since.Truncate(time.Second), Stale: verdict.Stale, Seen: timeOrNil(verdict.Seen),
 			Ramp: ramp(verdict.Ramp), Votes: []api.Vote{}, Lossy: verdict.Lossy, Failing: math.Round(100*verdict.Loss) / 100, Families: families(verdict)}
-		shown.LossInDoubt = verdict.LossInDoubt()
+		shown.Inconclusive, shown.LossInDoubt = verdict.Inconclusive(), verdict.LossInDoubt()
 		for _, counted := range verdict.Votes {
 			target, _ := n.Target(counted.Vote.Target)
 			shown.Votes = append(shown.Votes, vote(counted, target.Addr.String()))

@@ -247,7 +247,10 @@ func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
 					Do("test both lines from elsewhere, and drain a server with a bad one; steering.witnesses lets nodes tell")
 			case c.Vote.Cause == steering.CauseCertificate:
 				f.Add(trouble.NodeRefused, c.Observer, "%s, so that moves no client", c.Doubt).
-					Do("check the clock of %s; or update its CA certificates, and restart Leeward there", c.Observer)
+					Do("check the clock of %s, and its CA certificates", c.Observer)
+			case c.Vote.Cause == steering.CauseUnknownIssuer:
+				f.Add(trouble.NodeRefused, c.Observer, "%s, so that moves no client", c.Doubt).
+					Do("update the CA certificates of %s", c.Observer)
 			default:
 				f.Add(trouble.NodeRefused, c.Observer, "%s, so that moves no client", c.Doubt).
 					Do("exempt %s from rate limits and filters", c.Observer)

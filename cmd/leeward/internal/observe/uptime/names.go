@@ -143,6 +143,7 @@ func (t target) verdict(view *dnsserver.View) *steering.Verdict {
 // judge returns the state of a target, its state without regard to drains, and the cause of a failure.
 //
 //	the target                                 is measured
+//	refuses the probes                         no data
 //	is a host that this node cannot resolve    down
 //	has no fresh votes, or is not watched      no data
 //	is down                                    down
@@ -154,6 +155,7 @@ func (t target) judge(view *dnsserver.View) (now, measured state, cause string) 
 	host := view.Hosts.OfService(run.Service())
 
 	switch {
+	case v.RefusesProbes():
 	case flaw != 0 && host != nil && !host.Unanswered:
 		measured, cause = down, flaw.String()
 	case flaw != 0, v.Stale, v.Measured == steering.Unknown, view.Verdicts.IsUnwatched(run.Service()):

@@ -173,7 +173,7 @@ type condition struct {
 	state, measured          steering.State
 	lossy, stale, recovering bool
 	slow, tooSlow            bool
-	limited, hidden          bool
+	refuses, hidden          bool
 }
 
 // findChanged returns the services whose trouble has changed since the last tick, and whether an uplink has changed.
@@ -185,7 +185,7 @@ func (r *Recorder) findChanged(verdicts *steering.Verdicts) (changed map[key]boo
 			v.State, v.Measured,
 			v.Lossy, v.Stale, v.Recovering(),
 			v.Slow(), v.TooSlow(),
-			v.Limited(), v.Hidden(),
+			v.RefusesProbes(), v.Hidden(),
 		}
 		return r.troubled[k] != before[k]
 	}

@@ -1,0 +1,166 @@
+package control
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"maps"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	"leeward/cmd/leeward/internal/api"
+	"leeward/dnsserver"
+	"leeward/internal/trouble"
+	"leeward/steering"
+)
+
+// This file reports the servers and uplinks that refuse the probes: one risk for each, however many checks it has.
+
+// refusals describes the services of a view that refuse the probes.
+type refusals struct {
+	view   *dnsserver.View
+	name   func(map[steering.TargetID]*dnsserver.ServiceNames) // fills in the names that use services
+	orders []steering.Override
+}
+
+func (c *Control) refusalProblems(f *api.Findings, ofCustomer func(steering.TargetID) bool) {
+	view := c.Server.View()
+	f.UntestedIf(func(kind trouble.Kind, subject string) bool {
+		return kind.IsRefusal() && mayStillRefuse(view, subject)
+	})
+	if view == nil || view.Network == nil {
+		return
+	}
+
+	for u := range view.Verdicts.Uplinks {
+		if v := &view.Verdicts.Uplinks[u]; isRefusing(v) {
+			name := view.Network.UplinkName(steering.UplinkIndex(u))
+			f.Add(trouble.ProbeRefused, name, "uplink %s", describeRefusal(name, v.Refusal())).
+				Do("%s", refusalAdvice(v.Refusal()))
+		}
+	}
+
+	var own, theirs []*steering.ServiceVerdict
+	for _, s := range refusing(view.Verdicts.TroubledServices()) {
+		switch {
+		case s.IsServer() && isRefusing(&view.Verdicts.Uplinks[s.Uplink]):
+		case ofCustomer(s.ID):
+			theirs = append(theirs, s)
+		default:
+			own = append(own, s)
+		}
+	}
+
+	name := func(of map[steering.TargetID]*dnsserver.ServiceNames) { c.Server.NameServices(view, of) }
+	r := refusals{view: view, name: name, orders: c.Cluster.Overrides()}
+	r.report(f, trouble.ProbeRefused, own)
+	r.report(f, trouble.CustomerProbeRefused, theirs)
+}
+
+// isRefusing reports whether fresh votes show a refusal.
+func isRefusing(v *steering.Verdict) bool { return v.RefusesProbes() && !v.Stale }
+
+func refusing(services iter.Seq[*steering.ServiceVerdict]) (list []*steering.ServiceVerdict) {
+	for s := range services {
+		if isRefusing(&s.Verdict) {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// mayStillRefuse reports whether an uplink, address or host has a check that is not known to pass. A server that dies,
+// or that no node probes, has not been repaired.
+func mayStillRefuse(view *dnsserver.View, subject string) bool {
+	if view == nil || view.Network == nil {
+		return false
+	}
+
+	isOpen := func(v *steering.Verdict) bool {
+		passesAgain := v.Recovering() || (v.Inconclusive() && !v.RefusesProbes())
+		return v.Stale || (v.Measured != steering.Up && !passesAgain)
+	}
+	for u := range view.Verdicts.Uplinks {
+		if view.Network.UplinkName(steering.UplinkIndex(u)) == subject {
+			return isOpen(&view.Verdicts.Uplinks[u])
+		}
+	}
+
+	place := steering.PlaceOfHost(subject)
+	if addr, err := netip.ParseAddr(subject); err == nil {
+		place = steering.PlaceOfAddress(addr)
+	}
+	return slices.ContainsFunc(view.Verdicts.ServicesAt(place), func(s *steering.Service) bool {
+		return s.Check != "" && !view.Verdicts.IsUnwatched(s.ID) && isOpen(view.Verdicts.OfService(s.ID))
+	})
+}
+
+// report adds a finding for each server of some services. Its text does not depend on the node or the time.
+func (r refusals) report(f *api.Findings, kind trouble.Kind, services []*steering.ServiceVerdict) {
+	if len(services) == 0 {
+		return
+	}
+
+	names := map[steering.TargetID]*dnsserver.ServiceNames{}
+	for _, s := range services {
+		names[s.ID] = &dnsserver.ServiceNames{}
+	}
+	r.name(names)
+
+	slices.SortStableFunc(services, func(a, b *steering.ServiceVerdict) int { return a.Addr.Compare(b.Addr) })
+	servers, causes := map[string]failedServer{}, map[string]steering.Vote{}
+	for _, s := range services {
+		shown := service(r.view.Network, s, names[s.ID])
+		subject := serverOf(shown, r.view)
+		servers[subject] = append(servers[subject], shown)
+		causes[subject] = cmp.Or(causes[subject], s.Refusal())
+	}
+
+	for _, subject := range slices.Sorted(maps.Keys(servers)) {
+		server, cause := servers[subject], causes[subject]
+		text := describeRefusal(server.label(), cause)
+		if names := server.names(); names != "" {
+			text = names + ": " + text
+		}
+		f.Put(api.NewFinding(kind, subject, text, refusalAdvice(cause)+r.returnAdvice(server)))
+	}
+}
+
+// returnAdvice says how to send back the clients that return=manual keeps away from a server, or returns "".
+func (r refusals) returnAdvice(server failedServer) string {
+	places := append(server.addresses(), server[0].Colo)
+	for _, o := range r.orders {
+		if name, at, ok := o.Place.Left(); ok && o.Action == steering.Drain && slices.Contains(places, at) {
+			return ". Clients then stay away (return=manual) until you run: " + api.ReturnCommand(name)
+		}
+	}
+	return ""
+}
+
+func describeRefusal(server string, cause steering.Vote) string {
+	verb := "refuses the probes"
+	if cause.Cause == steering.CauseUnknownIssuer {
+		verb = "cannot be verified"
+	}
+	return fmt.Sprintf("%s %s (%s), so no node can tell whether it works; it gets clients only if nothing is better",
+		server, verb, cause.Detail)
+}
+
+// refusalAdvice names the repair. Visitors may be refused, too, and only a person can find that out at once.
+func refusalAdvice(cause steering.Vote) string {
+	const look = "see whether a browser gets the page from that server. If it does, "
+
+	switch {
+	case cause.Cause == steering.CauseRateLimit:
+		return api.RateLimitAdvice
+	case cause.Cause == steering.CauseUnknownIssuer:
+		return "let the server send its intermediate certificates (fullchain.pem). If it does, and browsers accept " +
+			"them, update the CA certificates on the nodes"
+	case cause.Status == http.StatusUnauthorized:
+		return look + "give the check the password in headers:, or check a page that needs none"
+	case cause.Status == 0:
+		return look + "check a page or a port that needs no client certificate"
+	}
+	return look + "let the addresses of the nodes, or the User-Agent leeward-probe, through its filter"
+}
