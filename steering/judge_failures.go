@@ -14,7 +14,8 @@ import (
 func (v *Verdict) conclude(targets []targetVerdict, before *Verdict, now time.Time) {
 	first := &targets[0]
 	v.Measured, v.Reason = combine(targets)
-	v.byOneNode = worstOf(targets).byOneNode
+	worst := worstOf(targets)
+	v.byOneNode, v.witnessed = worst.byOneNode, worst.witnessed
 	v.failure = failureOf(targets)
 	v.refusal = refusalOf(targets, before)
 	if v.refusal == refusing {
@@ -237,3 +238,7 @@ func (v *Verdict) Hidden() bool {
 
 // SeenByOneNode reports whether only one node finds the target silent, so that the way from that node may be at fault.
 func (v *Verdict) SeenByOneNode() bool { return v.byOneNode }
+
+// Witnessed reports whether little doubt is left, although only one node finds the target silent: a witness shows that
+// the line of that node works, and no other node reaches the target.
+func (v *Verdict) Witnessed() bool { return v.witnessed }

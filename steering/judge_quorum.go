@@ -53,6 +53,7 @@ type targetVerdict struct {
 	groups    []group   // provider groups that were counted; none for votes from inside
 	byHistory bool      // down only because it was confirmed down before
 	byOneNode bool      // see OneNode
+	witnessed bool      // see Verdict.Witnessed
 	isSlow    bool      // its pages arrive after the timeout; exceeding Check.Slow is not enough
 }
 
@@ -190,6 +191,7 @@ func (c counter) judgeTarget(t *targetVotes, was targetHistory) targetVerdict {
 	hasOneAccuser := down.alone || (util.Count(t.used, Counted.isBad) == 1 && !lossy.witnessed)
 	if isSilent && t.outside && hasOneAccuser {
 		found.byOneNode = true
+		found.witnessed = found.state == Down && len(t.used) == 1 && c.lines.of(t.used[0].Observer, t.target).clean
 		found.reason += "; " + OneNode
 	} else if isSilent && len(down.groups) == 1 {
 		found.reason += "; " + oneGroup

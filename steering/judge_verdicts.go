@@ -68,6 +68,7 @@ type Verdict struct {
 	failure   gradeSet  // the kind of failure while it is down or lossy, see failureOf
 	refusal   refusal   // see Inconclusive
 	byOneNode bool      // only one node finds it silent, see OneNode
+	witnessed bool      // see Witnessed
 	unchecked bool      // it is a service without a check
 	unreached bool      // this node has no usable vote on it, and gets no answer from it
 	former    TargetID  // the service that this one has replaced; 0: none

@@ -72,12 +72,20 @@ func readReason(reason string) (signs Signs, server string) {
 	return signs, server
 }
 
-// reasonAfterState returns the reason for a sentence that has named the state already.
-func (e Event) reasonAfterState() string {
+// reasonInTitle returns the reason without what a title says elsewhere: the state and, if asked, the doubt. Reports
+// keep those words for older nodes.
+func (e Event) reasonInTitle(withoutDoubt bool) string {
+	reason := e.Reason
 	if e.slow {
-		return strings.Replace(e.Reason, slowMark, "", 1)
+		reason = strings.Replace(reason, slowMark, "", 1)
 	}
-	return e.Reason
+	if e.OneNode {
+		reason = strings.Replace(reason, " (seen by one node)", "", 1)
+	}
+	if e.OneNode && withoutDoubt {
+		reason = strings.Replace(reason, "; "+steering.OneNode, "", 1)
+	}
+	return reason
 }
 
 func siteOf(r *Report) (s Site) {

@@ -54,12 +54,8 @@ func Fold(reports []Report) *Log {
 
 		i.addMeasures(l.measures, shifted, things)
 		i.addHitNames(o)
-		switch {
-		case i.OnlySeenBy == "":
-		case o.titleHasOneNode(): // the title already says why
-			i.qualify("unconfirmed")
-		default:
-			i.qualify("unconfirmed: seen by one node that heard no other")
+		if remark := o.remarkOnDoubt(); remark != "" {
+			i.qualify(remark)
 		}
 		l.Incidents = append(l.Incidents, i)
 	}

@@ -101,10 +101,11 @@ type Signs uint8
 
 // The signs.
 const (
-	Known   Signs = 1 << iota
-	Silent        // the probes get no answer
-	Slow          // the pages arrive, but late
-	OneNode       // only one node finds that, so its own path may be at fault
+	Known     Signs = 1 << iota
+	Silent          // the probes get no answer
+	Slow            // the pages arrive, but late
+	OneNode         // only one node finds that, so its own path may be at fault
+	Witnessed       // a witness shows that the line of that node works, and no other node objects
 )
 
 // Demand has the shares of the recent steered answers that an incident changed, 0 to 1.

@@ -69,7 +69,7 @@ func (o *outage) describeCause() Cause {
 	if colos, text := o.lostColos(); len(colos) > 1 { // a new name is announced
 		c = Cause{Kind: "colo", Name: colos[len(colos)-1], Words: text}
 	}
-	switch reason := last.worstEvent().reasonAfterState(); {
+	switch reason := last.worstEvent().reasonInTitle(o.isWitnessed() || o.wasReportedAlone()); {
 	case c.Kind == "upstream" && !last.isVerdictOn("hoster"):
 		if lossy := o.lossyUplinks(c.Name); len(lossy) > 0 {
 			c.Words += ": connections fail through " + joinNames(lossy)
@@ -78,7 +78,7 @@ func (o *outage) describeCause() Cause {
 		}
 	case reason != "":
 		c.Words += ": " + reason
-	case slices.ContainsFunc(o.main, func(p *trouble) bool { return p.worstEvent().OneNode }):
+	case o.isDoubtful() && !o.wasReportedAlone():
 		c.Words += ", but " + steering.OneNode
 	}
 	return c
@@ -284,11 +284,36 @@ func (o *outage) title(c Cause) string {
 	return text
 }
 
-// titleHasOneNode reports whether the title has the reason of the cause, and that says steering.OneNode.
-func (o *outage) titleHasOneNode() bool {
-	last := o.lastOfCause()
-	hasReason := OnAddresses(last.on) && (last.open || o.listUnresolved() == "")
-	return hasReason && last.worstEvent().OneNode
+// An incident says at most once that a single node may be wrong. The first row that fits applies:
+//
+//	the node that found the silence                     the incident says
+//	reaches a witness, and no other node objects        nothing of it
+//	heard no other node                                 "unconfirmed", and why, in a remark
+//	otherwise                                           steering.OneNode, in its reason
+
+// isDoubtful reports whether the way from one node may explain a trouble of the outage.
+func (o *outage) isDoubtful() bool {
+	return !o.isWitnessed() && slices.ContainsFunc(o.main, func(p *trouble) bool { return p.worstEvent().OneNode })
+}
+
+func (o *outage) isWitnessed() bool {
+	return slices.ContainsFunc(o.main, func(p *trouble) bool { return p.worstEvent().Signs&Witnessed != 0 })
+}
+
+func (o *outage) wasReportedAlone() bool {
+	e := o.lastOfCause().worstEvent()
+	return e.Alone()
+}
+
+// remarkOnDoubt returns the remark on an incident whose reporter heard no other node, or "".
+func (o *outage) remarkOnDoubt() string {
+	switch {
+	case !o.wasReportedAlone(), o.isWitnessed():
+		return ""
+	case o.isDoubtful():
+		return "unconfirmed: " + steering.OneNode
+	}
+	return "unconfirmed: seen by one node that heard no other"
 }
 
 // affectedColos returns the colos that clients had to leave or, if there are none, those at risk.

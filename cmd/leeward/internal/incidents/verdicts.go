@@ -26,7 +26,7 @@ func (s *Snapshot) verdictDigest() (d steering.Digest) {
 // blind reports whether this node reaches nothing outside its colo.
 func (s *Snapshot) blind() bool {
 	v := s.View.Verdicts
-	return v != nil && (v.Blind || strings.HasPrefix(v.Alone, "blind"))
+	return v != nil && v.Blind
 }
 
 // verdicts returns the measured state of uplinks, colos and upstreams. It ignores drains, which are reported
@@ -95,6 +95,9 @@ func signsOf(v *steering.Verdict) incident.Signs {
 	}
 	if v.SeenByOneNode() {
 		signs |= incident.OneNode
+	}
+	if v.Witnessed() {
+		signs |= incident.Witnessed
 	}
 	return signs
 }
