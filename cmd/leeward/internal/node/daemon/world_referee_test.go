@@ -280,6 +280,7 @@ func (r *referee) changed() {
 
 var causes = map[string]string{
 	"refuse": "connection refused", "reject": "connection refused", "error": "status 502", "limit": "status 429",
+	"filter": "status 403",
 }
 
 // recordWait keeps for how long clients got an address during a fault that ends now, if nothing else happened.
@@ -566,6 +567,9 @@ func (r *referee) notified(body []byte) {
 // isLossWarning reports whether a notification is about lost packets or hosts. A warning is in no history.
 func isLossWarning(id string) bool { return strings.HasPrefix(id, "loss-") }
 
+// isRefusalWarning reports whether a notification is about a server that refuses the probes.
+func isRefusalWarning(id string) bool { return strings.HasPrefix(id, "risk:probe-refused/") }
+
 func (r *referee) checkNotifications() {
 	r.notesLock.Lock()
 	defer r.notesLock.Unlock()
@@ -578,6 +582,9 @@ func (r *referee) checkNotifications() {
 			r.fail("true notifications", "%s blames node %s", m.Node, cause.Name)
 		}
 		losesSome := func(e *event) bool { return e.share > 0 || e.every > 0 }
+		refuses := func(e *event) bool {
+			return slices.Contains([]string{"limit", "filter", "ca", "certificate"}, e.kind)
+		}
 		isHeard := func(other string) bool { return other != host && !r.looks[other].unheard.lingers(began) }
 		switch {
 		case strings.HasPrefix(m.Incident.ID, "loss-of-all-"):
@@ -586,6 +593,8 @@ func (r *referee) checkNotifications() {
 			}
 		case isLossWarning(m.Incident.ID) && !slices.ContainsFunc(r.past, losesSome):
 			r.fail("true notifications", "%s warns of loss", m.Node)
+		case isRefusalWarning(m.Incident.ID) && !slices.ContainsFunc(r.past, refuses):
+			r.fail("true notifications", "%s says that the probes are refused", m.Node)
 		}
 		if cause.Kind == "upstream" && !r.upstreamFailed(host, cause.Name, began) {
 			r.fail("true notifications", "%s blames upstream %s", m.Node, cause.Name)
@@ -706,7 +715,7 @@ func (r *referee) calm() bool {
 			if open {
 				return "incident " + id + " was never announced as ended"
 			}
-			if d.incidents.FindIncident(id) == nil && !isLossWarning(id) {
+			if d.incidents.FindIncident(id) == nil && !isLossWarning(id) && !isRefusalWarning(id) {
 				return "incident " + id + " has disappeared"
 			}
 		}

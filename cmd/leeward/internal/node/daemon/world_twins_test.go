@@ -91,11 +91,14 @@ type finding struct {
 	cause     string
 }
 
+// looksLike has the faults that a probe cannot tell from another.
+var looksLike = map[string]string{"certificate": "ca", "forbid": "filter"}
+
 func (s situation) probe(from string, at netip.Addr) finding {
 	f := finding{way: s.way(from, at, webPort)}
 	for _, e := range s.faults {
 		if f.way != dead && e.spoils(from, s.nameAt(at), at.Is6()) && e.quality() > f.page {
-			f.page, f.cause = e.quality(), strings.Replace(e.kind, "certificate", "ca", 1)
+			f.page, f.cause = e.quality(), cmp.Or(looksLike[e.kind], e.kind)
 		}
 	}
 	return f
@@ -186,7 +189,7 @@ func (s *setup) possibleFaults() []*event {
 		}
 	}
 	for _, server := range letters(s.servers) {
-		add(server, "", "link", "inbound", "outbound", "ipv4", "ipv6", "firewall", "limit")
+		add(server, "", "link", "inbound", "outbound", "ipv4", "ipv6", "firewall", "limit", "forbid")
 		add(server, "ipv4", "firewall", "refuse", "error", "hang")
 		add(server, "ipv6", "firewall")
 		if s.hasColos() {
