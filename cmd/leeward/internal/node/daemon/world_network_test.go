@@ -430,7 +430,7 @@ func (n *network) servePage(c net.Conn, f flow) {
 	}
 	time.Sleep(n.pageTime(hostOf(f.to)))
 
-	fault := n.webFault(f, "error", "hang", "late", "limit")
+	fault := n.webFault(f, "error", "hang", "late", "limit", "filter")
 	if n.setup.has("flaky") && (dice{n.dice(trial{flow: f}, number)}).chance(1) {
 		fault = "error"
 	}
@@ -438,6 +438,8 @@ func (n *network) servePage(c net.Conn, f flow) {
 	switch fault {
 	case "limit":
 		_, _ = io.WriteString(c, "HTTP/1.1 429 Too Many Requests\r\nContent-Length: 0\r\n\r\n")
+	case "filter":
+		_, _ = io.WriteString(c, "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n")
 	case "hang":
 		_, _ = io.Copy(io.Discard, c)
 	case "error":

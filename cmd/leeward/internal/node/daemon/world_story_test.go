@@ -88,6 +88,8 @@ func letters(hosts string) []string { return strings.Split(hosts, "") }
 //	backup        it answers after 1 to 4 s, which is no fault
 //	busy          the node runs for only 150 of each 300 ms, which is no fault either
 //	limit         it answers the node other with status 429; without other, everybody
+//	filter        it answers all nodes with status 403, and visitors get their pages
+//	forbid        it answers everybody with status 403; only for twins
 //	certificate   all web servers have a bad certificate
 //	ca            the node accepts no certificate
 //	clock         the clock of the node is wrong by the duration other, for the whole world
@@ -121,10 +123,12 @@ const (
 func (e *event) spoils(from, server string, ipv6 bool) bool {
 	server = e.scope(server)
 	switch e.kind {
-	case "refuse", "error", "hang", "late", "limit":
+	case "refuse", "error", "hang", "late", "limit", "forbid":
 		return e.on == server && (e.other == "" || e.other == from || e.other == "ipv4" && !ipv6)
 	case "reject":
 		return e.on == server && from != server
+	case "filter":
+		return e.on == server && from != internet
 	case "ca":
 		return e.on == from
 	}
@@ -379,6 +383,9 @@ func (d dice) fault(s *setup) *event {
 		e.on = d.host(s.nodes)
 	case "limit":
 		e.other = d.host(s.nodes)
+		if e.at/time.Second%3 == 0 {
+			e.kind, e.other = "filter", ""
+		}
 	case "path", "oneway":
 		e.on = d.host(s.nodes)
 		e.other = d.host(strings.ReplaceAll(all, e.on, ""))

@@ -30,6 +30,7 @@ import (
 //	world_colos_test.go     drawn stories with a web tier, and what load: gains
 //	world_outages_test.go   outages for which the nodes must do more than the promises ask
 //	world_everyday_test.go  deploys, backups and outages with the settings that init writes
+//	world_refusals_test.go  what is said about a server that refuses the probes, or that only one node misses
 //	world_reuse_test.go     reused verdicts must equal new ones
 //	world_edits_test.go     other stories: two nodes are edited through deaths, cuts and recoveries
 
