@@ -47,6 +47,9 @@ func describeWait(wait time.Duration) string {
 	if wait == 0 {
 		return "at once"
 	}
+	if wait < time.Minute {
+		return fmt.Sprintf("after %.0f seconds", wait.Seconds())
+	}
 	return fmt.Sprintf("after %.0f minutes", wait.Minutes())
 }
 

@@ -45,6 +45,11 @@ func changeRoutes(node *control.Control, notifier *incidents.Notifications) []Ro
 			Handle: withBody(func(request api.ReloadRequest, _ *http.Request, _ Caller) (any, error) {
 				return node.Reload(request)
 			})},
+		{Method: "POST", Pattern: "/v1/sites/{site}/removal", Role: RoleAdmin, Reply: struct{}{},
+			Summary: "Accept for 3 minutes that a site no longer leads to Leeward, on all nodes",
+			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) {
+				return struct{}{}, node.ExpectRemoval(r.PathValue("site"))
+			})},
 		{Method: "GET", Pattern: "/v1/notify", Role: RoleRead, Reply: api.NotifyTargets{},
 			Summary: "Targets of notifications, and their last deliveries",
 			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) {

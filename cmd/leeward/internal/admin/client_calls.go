@@ -118,6 +118,11 @@ func (c *Client) Reload(r api.ReloadRequest) (result api.ReloadResult, err error
 	return convertReload(result), err
 }
 
+// ExpectRemoval says that a site is about to leave Leeward.
+func (c *Client) ExpectRemoval(site string) error {
+	return c.Do("POST", "/v1/sites/"+url.PathEscape(site)+"/removal", nil, &struct{}{})
+}
+
 // Keys returns the state of the gossip keys.
 func (c *Client) Keys() (k api.Keys, err error) { return k, c.Do("GET", "/v1/keys", nil, &k) }
 

@@ -85,6 +85,7 @@ var rules = map[string]rule{
 	"DELETE /v1/overrides/{target...}": {drainers, 409, ""},
 	"POST /v1/reload":                  {admins, 200, ""},
 	"POST /v1/notify/test":             {admins, 200, ""},
+	"POST /v1/sites/{site}/removal":    {admins, 200, ""},
 	"POST /v1/keys":                    {admins, 409, ""},
 	"POST /v1/upgrade":                 {admins, 409, ""},
 	"POST /v1/zones/{zone}/rollback":   {admins, 409, ""},

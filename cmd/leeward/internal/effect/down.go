@@ -2,7 +2,8 @@ package effect
 
 import "leeward/cmd/leeward/internal/api"
 
-// CountDown returns how many names are down. It omits those that clients do not find, because a risk reports them.
+// CountDown returns how many names are down. It omits those that clients do not find, or find at a foreign
+// address, because a risk reports them.
 func (r *Report) CountDown(withCustomers bool) (count int) {
 	if !withCustomers {
 		r = r.Own()
@@ -10,7 +11,7 @@ func (r *Report) CountDown(withCustomers bool) (count int) {
 
 	for _, g := range r.groups {
 		isOmitted := !withCustomers && g.state == brokenAlias && r.OfCustomer(g.Names[0])
-		if g.level == api.EffectDown && g.state != unresolved && !isOmitted {
+		if g.level == api.EffectDown && g.state != unresolved && g.state != misled && !isOmitted {
 			count += len(g.Names)
 		}
 	}

@@ -526,6 +526,17 @@ func (r *Report) At(places []steering.Place, anyFailed bool, before time.Time) *
 		return nil
 	}
 
+	has := r.usesAny(places)
+	recent := func(run steering.Run) bool { return !view.Verdicts.OfService(run.Service()).DownBefore(before) }
+	return r.among(func(g group) bool {
+		return (has(g) || anyFailed && slices.ContainsFunc(g.absent, target.failed)) &&
+			(g.level != api.EffectDown || slices.ContainsFunc(cmp.Or(g.A, g.AAAA).Runs(), recent))
+	})
+}
+
+// usesAny returns a function that reports whether a group has a target in one of the places.
+func (r *Report) usesAny(places []steering.Place) func(group) bool {
+	view := r.facts.View
 	var uplinks []steering.UplinkIndex
 	services := map[steering.TargetID]bool{}
 	for _, place := range places {
@@ -537,10 +548,19 @@ func (r *Report) At(places []steering.Place, anyFailed bool, before time.Time) *
 
 	there := func(run steering.Run) bool { return services[run.Service()] || slices.Contains(uplinks, run.Uplink) }
 	has := func(reach *steering.Reach) bool { return reach != nil && slices.ContainsFunc(reach.Runs(), there) }
-	recent := func(run steering.Run) bool { return !view.Verdicts.OfService(run.Service()).DownBefore(before) }
-	return r.among(func(g group) bool {
-		return (has(g.A) || has(g.AAAA) || anyFailed && slices.ContainsFunc(g.absent, target.failed)) &&
-			(g.level != api.EffectDown || slices.ContainsFunc(cmp.Or(g.A, g.AAAA).Runs(), recent))
+	return func(g group) bool { return has(g.A) || has(g.AAAA) }
+}
+
+// FeelsRefusal reports whether a name with a target in a place has lost clients there, or has only servers that are
+// not known to work.
+func (r *Report) FeelsRefusal(place steering.Place) bool {
+	if view := r.facts.View; view == nil || view.Network == nil {
+		return false
+	}
+
+	has := r.usesAny([]steering.Place{place})
+	return slices.ContainsFunc(r.groups, func(g group) bool {
+		return has(g) && (g.level == api.EffectMoved || g.onRefusingServer())
 	})
 }
 

@@ -29,7 +29,7 @@ func (r *Recorder) riskWarnings(target notification.Target) (list []api.Incident
 		case IsExplainedByRisk(risk, open), r.isExplainedByIncident(risk, now):
 		case row.SentByFinder && !r.opts.Risks.FindsNow(risk.ID):
 		default:
-			list = append(list, warningOf(risk))
+			list = append(list, r.withRefusalEffect(risk, warningOf(risk)))
 		}
 	}
 	return list
@@ -40,6 +40,15 @@ func warningOf(risk risks.Risk) api.Incident {
 	i.Failures = risk.Times
 	if risk.Outage {
 		i.Effect = &api.Effect{Level: api.EffectDown, Text: "DOWN: " + risk.Text, Names: 1}
+	}
+	return i
+}
+
+// withRefusalEffect raises the warning of a refusal to the level moved, if clients feel it. Visitors may be refused
+// too.
+func (r *Recorder) withRefusalEffect(risk risks.Risk, i api.Incident) api.Incident {
+	if risk.Kind().IsRefusal() && r.opts.Effects != nil && r.opts.Effects().FeelsRefusal(risks.PlaceOf(risk.Subject())) {
+		i.Effect = &api.Effect{Level: api.EffectMoved, Text: "Warning: " + risk.Text, Names: 1}
 	}
 	return i
 }

@@ -3,7 +3,6 @@ package incidents
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"leeward/cluster"

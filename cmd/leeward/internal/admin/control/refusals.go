@@ -6,10 +6,10 @@ import (
 	"iter"
 	"maps"
 	"net/http"
-	"net/netip"
 	"slices"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/incidents/risks"
 	"leeward/dnsserver"
 	"leeward/internal/trouble"
 	"leeward/steering"
@@ -87,11 +87,7 @@ func mayStillRefuse(view *dnsserver.View, subject string) bool {
 		}
 	}
 
-	place := steering.PlaceOfHost(subject)
-	if addr, err := netip.ParseAddr(subject); err == nil {
-		place = steering.PlaceOfAddress(addr)
-	}
-	return slices.ContainsFunc(view.Verdicts.ServicesAt(place), func(s *steering.Service) bool {
+	return slices.ContainsFunc(view.Verdicts.ServicesAt(risks.PlaceOf(subject)), func(s *steering.Service) bool {
 		return s.Check != "" && !view.Verdicts.IsUnwatched(s.ID) && isOpen(view.Verdicts.OfService(s.ID))
 	})
 }

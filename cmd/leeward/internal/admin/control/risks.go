@@ -1,10 +1,12 @@
 package control
 
 import (
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
@@ -15,6 +17,7 @@ import (
 	"leeward/internal/trouble"
 	"leeward/internal/util"
 	"leeward/steering"
+	"leeward/zones"
 )
 
 // FindRisks adds the findings that may be risks. The status has them too.
@@ -30,6 +33,21 @@ func (c *Control) FindRisks(f *api.Findings) {
 	c.Health.CertificateProblems(f, ofCustomer)
 	c.refusalProblems(f, ofCustomer)
 	c.stateProblems(f)
+}
+
+// removalLease is how long a removal is expected after the last word from the command that waits for it.
+const removalLease = 3 * time.Minute
+
+// ExpectRemoval accepts for a few minutes that a site no longer leads to Leeward.
+func (c *Control) ExpectRemoval(site string) error {
+	name, err := zones.ParseOrigin(site)
+	if err != nil {
+		return fmt.Errorf("site %w", err)
+	}
+
+	kinds := []trouble.Kind{trouble.CNAME, trouble.SiteLost, trouble.NS, trouble.Delegation}
+	c.Risks.Expect(util.Map(kinds, func(k trouble.Kind) string { return k.ID(name.Bare()) }), removalLease)
+	return nil
 }
 
 // customerServices returns a function that reports whether only names of customers use a service.

@@ -308,10 +308,7 @@ func (m *Monitor) wasRight(host string) bool {
 // record stores a result, and schedules the next test. The first matching row applies:
 //
 //	the test has found                                                  the result    next test
-//	nothing                                                             stays         soon, if steered and in use or
-//
-// expected
-//
+//	nothing                                                             stays         soon, if steered and needed
 //	that an outage of the operator begins or ends, for the first time   stays         after confirmAfter
 //	a DNS hoster that may be about to follow a failover                 changes       after confirmAfter
 //	a fault or a lag of the operator, or that a set-up goes on          changes       soon

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"leeward/cluster"
@@ -40,13 +41,29 @@ type List struct {
 	opts Options
 	poke chan struct{}
 	seen map[string]bool // the new risks of the last round; only Run uses it
+
+	mu       sync.Mutex
+	expected map[string]time.Time // until when the risks of Expect are accepted, by ID
 }
 
 // NewList returns the list of a node. It starts nothing.
-func NewList(o Options) *List { return &List{opts: o, poke: make(chan struct{}, 1)} }
+func NewList(o Options) *List {
+	return &List{opts: o, poke: make(chan struct{}, 1), expected: map[string]time.Time{}}
+}
 
 // Poke makes the list look for risks at once.
 func (l *List) Poke() { util.Signal(l.poke) }
+
+// Expect accepts some risks for a while, because the owner is about to cause them.
+func (l *List) Expect(ids []string, while time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for _, id := range ids {
+		l.expected[strings.ToLower(cleanID(id))] = time.Now().Add(while)
+	}
+	l.Poke()
+}
 
 // Run keeps the list up to date until the context ends.
 func (l *List) Run(ctx context.Context) error {
@@ -144,9 +161,16 @@ func (l *List) acceptances(s situation) (changed []cluster.Note) {
 	return changed
 }
 
-// accepted returns the entries of incidents.accept on this node.
+// accepted returns the entries of incidents.accept on this node, and the risks that it expects.
 func (l *List) accepted() map[string]bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
 	entries := map[string]bool{}
+	maps.DeleteFunc(l.expected, func(_ string, until time.Time) bool { return time.Now().After(until) })
+	for id := range l.expected {
+		entries[id] = true
+	}
 	for _, entry := range l.opts.Config().Incidents.Accept {
 		entries[strings.ToLower(cleanID(entry))] = true
 	}

@@ -10,6 +10,7 @@ package risks
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/trouble"
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 const (
@@ -140,4 +142,15 @@ func cleanID(id string) string {
 // cleanText returns a text as one line of limited length.
 func cleanText(text string, limit int) string {
 	return util.Truncate(strings.Join(strings.Fields(text), " "), limit)
+}
+
+// PlaceOf returns the uplink, address or host that is the subject of a risk.
+func PlaceOf(subject string) steering.Place {
+	if addr, err := netip.ParseAddr(subject); err == nil {
+		return steering.PlaceOfAddress(addr)
+	}
+	if strings.Contains(subject, "/") {
+		return steering.Place("uplink:" + subject)
+	}
+	return steering.PlaceOfHost(subject)
 }

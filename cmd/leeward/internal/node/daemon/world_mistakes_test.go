@@ -390,6 +390,29 @@ func TestWorldLetsOwnerMoveAway(t *testing.T) {
 	})
 }
 
+// While leeward remove waits, the change at the hoster pages nobody. If the command is stopped, the site counts again.
+func TestWorldExpectsRemoval(t *testing.T) {
+	testenv.Long(t)
+	for name, finishes := range map[string]bool{"finished": true, "stopped": false} {
+		t.Run(name, func(t *testing.T) {
+			inPublic(t, publicRecords, func(w *world, p *publicDNS) {
+				w.must(w.nodes["b"].daemon.control.ExpectRemoval("www.example.com"))
+				w.expectMessages(10 * time.Second)
+				p.publish(edited(publicRecords, "CNAME www.leeward", "A 100.70.0.10"))
+				w.testDelegationsNow()
+				w.expectMessages(2 * time.Minute)
+
+				if finishes {
+					w.editSiteZone(`^(_steer.)?www.*`, "")
+					w.expectMessages(4 * time.Minute)
+				} else {
+					w.expectSoon(10*time.Minute, "100.70.0.10 is none of its servers")
+				}
+			})
+		})
+	}
+}
+
 func TestWorldTellsOfUntestableName(t *testing.T) {
 	testenv.Long(t)
 	inPublic(t, publicRecords, func(w *world, _ *publicDNS) {

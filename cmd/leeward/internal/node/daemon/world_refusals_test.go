@@ -85,3 +85,22 @@ func TestWorldSaysDoubtOnce(t *testing.T) {
 		})
 	}
 }
+
+// Visitors may be refused too. So a pager that wants only the level moved hears of a refusal that clients feel.
+func TestWorldPagesForFeltRefusal(t *testing.T) {
+	testenv.Long(t)
+	for faults, want := range map[string][]string{
+		"5s 100s filter b":                   nil,
+		"5s 100s filter a":                   {"refuses the probes"},
+		"5s 100s filter a\n5s 100s filter b": {"refuses the probes", "refuses the probes"},
+	} {
+		inWorld(t, mustParse(t, twoNodes+"\n"+faults), 1, func(w *world) {
+			w.planAll()
+			w.runUntil(0)
+			for host := range w.nodes {
+				w.editConfiguration(host, "webhooks: [{", "webhooks: [{level: moved, ")
+			}
+			w.expectMessages(80*time.Second, want...)
+		})
+	}
+}

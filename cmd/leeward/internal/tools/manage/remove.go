@@ -50,7 +50,10 @@ func Remove(ctx context.Context, h change.Host, text string, o RemoveOptions) er
 
 	if r.isAtHoster() && !o.Force {
 		w := waiter{RemoveOptions: o, printf: h.Printf, site: s.name, advice: n.adviceForHoster(r)}
-		w.look = n.hosterOf(r).look
+		w.look = func(ctx context.Context) way {
+			_ = change.Server(n.cfg).ExpectRemoval(r.name) // without it, the owner only gets a true warning
+			return n.hosterOf(r).look(ctx)
+		}
 		if err := w.run(ctx); err != nil {
 			return err
 		}
