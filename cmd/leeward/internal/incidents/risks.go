@@ -44,10 +44,10 @@ func warningOf(risk risks.Risk) api.Incident {
 	return i
 }
 
-// withRefusalEffect raises the warning of a refusal to the level moved, if clients feel it. Visitors may be refused
-// too.
+// withRefusalEffect raises the warning of a refusal to the level moved if clients feel it.
 func (r *Recorder) withRefusalEffect(risk risks.Risk, i api.Incident) api.Incident {
-	if risk.Kind().IsRefusal() && r.opts.Effects != nil && r.opts.Effects().FeelsRefusal(risks.PlaceOf(risk.Subject())) {
+	isRefusal := risk.Kind().IsRefusal() && r.opts.Effects != nil
+	if isRefusal && r.opts.Effects().FeelsRefusal(risks.PlaceOf(risk.Subject())) {
 		i.Effect = &api.Effect{Level: api.EffectMoved, Text: "Warning: " + risk.Text, Names: 1}
 	}
 	return i
