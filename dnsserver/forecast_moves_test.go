@@ -94,20 +94,22 @@ func TestMovedDemand(t *testing.T) {
 // TestElsewhere: a client that keeps its colo has not moved, even if the colo is down. When all colos are down, the nearest one still
 // answers.
 func TestElsewhere(t *testing.T) {
+	up := func(colos ...string) FlowEnd { return FlowEnd{Colos: colos} }
+	down := func(colos ...string) FlowEnd { return FlowEnd{Colos: colos, failsOpen: true} }
 	for _, row := range []struct {
-		from, to string
+		from, to FlowEnd
 		want     bool
 	}{
-		{"ams", "iad", true},
-		{"ams", "ams (failing open)", false},
-		{"ams (failing open)", "ams", false},
-		{"ams", "iad (failing open)", true},
-		{"ams+iad", "ams", true},
-		{"ams", "fallback", true},
-		{"nothing", "nothing", false},
+		{up("ams"), up("iad"), true},
+		{up("ams"), down("ams"), false},
+		{down("ams"), up("ams"), false},
+		{up("ams"), down("iad"), true},
+		{up("ams", "iad"), up("ams"), true},
+		{up("ams"), FlowEnd{Words: "fallback"}, true},
+		{FlowEnd{Words: "nothing"}, FlowEnd{Words: "nothing"}, false},
 	} {
-		if got := differentColos(row.from, row.to); got != row.want {
-			t.Errorf("from %s to %s: got %v", row.from, row.to, got)
+		if got := !row.from.isSamePlace(row.to); got != row.want {
+			t.Errorf("from %v to %v: got %v", row.from, row.to, got)
 		}
 	}
 }

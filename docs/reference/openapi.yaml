@@ -966,6 +966,9 @@ components:
         error:
           description: what is wrong, and what to do
           type: string
+        reason:
+          description: only what is wrong, if the request would succeed with force
+          type: string
       required:
         - error
       type: object
@@ -1421,12 +1424,16 @@ components:
           items:
             type: string
           type: array
+        text:
+          description: the same, in words for people, which may change
+          type: string
         words:
           description: the destination as text, in the format of ForecastMove.to
           type: string
       required:
         - colos
         - words
+        - text
       type: object
     Flows:
       description: Flows is where clients are sent now, and where they were sent before.
@@ -1641,6 +1648,9 @@ components:
         from:
           description: where the clients are sent now, in the same format as to
           type: string
+        from_text:
+          description: from, in words for people, which may change
+          type: string
         regions:
           description: 'order of colos for these clients, for at most 4 regions, the largest first; empty: clients of all regions'
           items:
@@ -1655,9 +1665,14 @@ components:
         to_drained:
           description: drained colos would answer, because nothing is healthy
           type: boolean
+        to_text:
+          description: the same for to
+          type: string
       required:
         - from
         - to
+        - from_text
+        - to_text
         - to_drained
         - demand_share
         - client_share
@@ -2504,7 +2519,7 @@ components:
             type: string
           type: array
         known_as:
-          description: 'in a forecast or drain: the name that its owner knows'
+          description: the name that its owner knows; may be absent if that is the same
           type: string
         lossy_colos:
           description: unhealthy colos that are up, but lose many connections
@@ -4040,7 +4055,7 @@ components:
             type: string
           type: array
         known_as:
-          description: 'in a forecast or drain: the name that its owner knows'
+          description: the name that its owner knows; may be absent if that is the same
           type: string
         level:
           description: as in Effect
@@ -6307,6 +6322,44 @@ paths:
       summary: Take one step in changing the keys of many zones
       tags:
         - signing
+      x-role: admin
+  /v1/sites/{site}/removal:
+    post:
+      operationId: post_v1_sites_site_removal
+      parameters:
+        - in: path
+          name: site
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                type: object
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "413":
+          $ref: '#/components/responses/TooLarge'
+        "415":
+          $ref: '#/components/responses/NotJSON'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: Accept for 3 minutes that a site no longer leads to Leeward, on all nodes
+      tags:
+        - sites
       x-role: admin
   /v1/sources/{source}/remove:
     post:
