@@ -110,6 +110,8 @@ type ExplainedAddress struct {
 	Reason  string         `json:"reason"`  // evidence for the verdict, or why the policy keeps the client away
 	Share   float64        `json:"share"`   // share of this client's answers that have the address, 0 to 1
 	Source  string         `json:"source"`  // source that gave it; "": none
+
+	Inconclusive bool `json:"inconclusive,omitempty"` // it refuses the probes, so it may work
 }
 
 // ExplainedHost describes a host as this node sees it.

@@ -431,6 +431,8 @@ func (e *Explanation) explainAddresses(view *View, tr *trace) {
 				Source:  reach.Services()[run.From].Source(),
 				Verdict: verdict.State,
 				Reason:  cmp.Or(restriction, tr.reason(verdict)),
+
+				Inconclusive: verdict.RefusesProbes(),
 			}
 
 			for _, o := range outcomes {

@@ -1,6 +1,7 @@
 package steering
 
 import (
+	"cmp"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -93,7 +94,9 @@ func (v Vote) isLate() bool {
 }
 
 // isSlowerThan reports whether the complaint of a vote is that answers take longer than this limit, and no other.
-func (v Vote) isSlowerThan(limit time.Duration) bool { return v.Cause == CauseSlow && v.Limit == limit }
+func (v Vote) isSlowerThan(limit time.Duration) bool {
+	return v.Cause == CauseSlow && v.Limit() == limit
+}
 
 // VisitorsWait is the least time for which a visitor is taken to wait for a page.
 const VisitorsWait = 10 * time.Second
@@ -101,18 +104,18 @@ const VisitorsWait = 10 * time.Second
 // isTooLate reports whether a vote says that pages come after visitors have given up. Older nodes also vote a target
 // down whose pages only miss their timeout.
 func (v Vote) isTooLate() bool {
-	return v.State == VoteDown && v.Cause == CauseSlow && v.Limit >= VisitorsWait
+	return v.State == VoteDown && v.Cause == CauseSlow && v.Limit() >= VisitorsWait
 }
 
 // failure returns only the fields that describe the failure, so that those of different votes can be compared.
 func (v Vote) failure() Vote {
-	return Vote{Cause: v.Cause, Status: v.Status, Limit: v.Limit, Detail: v.Detail}
+	return Vote{Cause: v.Cause, Status: v.Status, more: v.more, Detail: v.Detail}
 }
 
 // withFailure returns the vote with another failure.
 func (v Vote) withFailure(cause Cause, detail string) Vote {
 	v.Cause, v.Detail = cause, detail
-	v.Status, v.Limit, v.port = 0, 0, unique.Handle[namedPort]{}
+	v.Status, v.more = 0, unique.Handle[particulars]{}
 	return v
 }
 
@@ -140,12 +143,37 @@ type namedPort struct {
 	doubted bool // the observer may be the cause: other nodes react, but do not count the vote
 }
 
+// particulars has the facts that only a few failures have.
+type particulars struct {
+	limit time.Duration
+	port  namedPort
+}
+
+func (v Vote) particulars() particulars {
+	if v.more == (unique.Handle[particulars]{}) {
+		return particulars{}
+	}
+	return v.more.Value()
+}
+
+func (v Vote) with(p particulars) Vote {
+	v.more = unique.Handle[particulars]{}
+	if p != (particulars{}) {
+		v.more = unique.Make(p)
+	}
+	return v
+}
+
+// Limit returns the time that the answer has exceeded, for CauseSlow.
+func (v Vote) Limit() time.Duration { return v.particulars().limit }
+
+// WithLimit returns the vote with another Limit, and without a named port.
+func (v Vote) WithLimit(limit time.Duration) Vote { return v.with(particulars{limit: limit}) }
+
 // namedPort returns the port that a vote names, and whether it names one.
 func (v Vote) namedPort() (namedPort, bool) {
-	if v.port == (unique.Handle[namedPort]{}) {
-		return namedPort{}, false
-	}
-	return v.port.Value(), true
+	port := v.particulars().port
+	return port, port != namedPort{}
 }
 
 func (p namedPort) endpoint() endpoint {
@@ -162,7 +190,7 @@ func (v Vote) Typed() Vote {
 	v.Status = statusIn(v.Detail)
 	port, namesPort := portIn(v.Detail)
 	if namesPort {
-		v.port = unique.Make(port)
+		v = v.with(particulars{port: port})
 	}
 
 	switch text := v.Detail; {
@@ -175,16 +203,18 @@ func (v Vote) Typed() Vote {
 		v.Cause = CauseOverdue
 	case strings.HasPrefix(text, slowOver):
 		v.Cause = CauseSlow
-		v.Limit, _ = time.ParseDuration(text[len(slowOver):]) // 0 if it is no duration
+		limit, _ := time.ParseDuration(text[len(slowOver):]) // 0 if it is no duration
+		v = v.WithLimit(limit)
 	case strings.HasPrefix(text, slowMark):
 		v.Cause = CausePacketLoss
 	case strings.Contains(text, " route"), strings.HasSuffix(text, "unreachable"):
 		v.Cause = CauseNoRoute
 	case v.Status != 0:
 		v.Cause = CauseOfStatus(v.Status)
-	case text == "the server requires a client certificate":
+	case text == "the server requires a client certificate", text == "a filter sends a challenge":
 		v.Cause = CauseDenied
-	case strings.HasPrefix(text, "certificate from an unknown authority"), text == "certificate lacks its intermediate":
+	case strings.HasPrefix(text, "certificate from an unknown authority"), text == "certificate lacks its intermediate",
+		text == "certificate of an issuer has expired":
 		v.Cause = CauseUnknownIssuer
 	case strings.HasPrefix(text, "certificate"):
 		v.Cause = CauseCertificate
@@ -222,7 +252,7 @@ func portIn(detail string) (namedPort, bool) {
 
 // lacksCause reports whether a caller has left out fields that the Detail of a vote stands for.
 func (v Vote) lacksCause() bool {
-	lacksLimit := v.Cause == CauseSlow && v.Limit == 0
+	lacksLimit := v.Cause == CauseSlow && v.Limit() == 0
 	return v.Detail != "" && (v.Cause == 0 || lacksLimit)
 }
 
@@ -242,25 +272,46 @@ func withCauses(votes []Vote) []Vote {
 	return votes
 }
 
-// commonFailure returns the most frequent failure among the votes at threshold or worse, or the zero value.
+// commonFailure returns the most frequent failure among the votes at threshold or worse, or the zero value. In a tie,
+// the one that says more wins.
 func commonFailure(votes []Counted, threshold VoteState) (best Vote) {
-	count := map[string]int{}
+	count, most := map[Vote]int{}, 0
 	for _, c := range votes {
-		if c.Vote.State < threshold || c.Vote.Detail == "" {
+		if c.Vote.State < threshold || c.Vote.Cause == 0 {
 			continue
 		}
 
-		if c.awaitsPage() {
-			c.Vote.Detail = timedOut // for people, it is the same failure
+		failure := c.Vote.failure()
+		kind := failure.kind()
+		if c.awaitsPage() { // for people, it is the same failure
+			failure.Detail, kind = timedOut, Vote{Cause: CauseTimeout}
 		}
-		detail := c.Vote.Detail
-		count[detail]++
-		winsTie := count[detail] == count[best.Detail] && detail < best.Detail
-		if count[detail] > count[best.Detail] || winsTie {
-			best = c.Vote.failure()
+
+		count[kind]++
+		if count[kind] > most || (count[kind] == most && compareFailures(failure, best) < 0) {
+			best, most = failure, count[kind]
 		}
 	}
 	return best
+}
+
+// kind returns a failure without its words.
+func (v Vote) kind() Vote { return Vote{Cause: v.Cause, Status: v.Status, more: v.more} }
+
+// telling has the causes, those that say most about a fault first.
+var telling = []Cause{
+	CauseCertificate, CauseUnknownIssuer, CauseRefused, CauseWrongAnswer, CauseDenied, CauseRateLimit,
+	CauseNoRoute, CausePacketLoss, CauseSlow, CauseOverdue, CauseTimeout,
+}
+
+// compareFailures orders failures alike on all nodes. The words only order those that lead to the same decisions.
+func compareFailures(a, b Vote) int {
+	return cmp.Or(
+		cmp.Compare(slices.Index(telling, a.Cause), slices.Index(telling, b.Cause)),
+		cmp.Compare(a.Status, b.Status),
+		cmp.Compare(b.Limit(), a.Limit()),
+		strings.Compare(a.Detail, b.Detail),
+	)
 }
 
 // commonCause returns that failure as the end of a sentence, such as ": timeout".

@@ -22,7 +22,7 @@ func TestReleasedDetailsHaveCauses(t *testing.T) {
 		"refused by a router, 192.0.2.1":         {Cause: CauseNoRoute},
 		"slow: packets are lost":                 {Cause: CausePacketLoss},
 		overduePage:                              {Cause: CauseOverdue},
-		"slow: over 2s":                          {Cause: CauseSlow, Limit: 2 * time.Second},
+		"slow: over 2s":                          Vote{Cause: CauseSlow}.WithLimit(2 * time.Second),
 		"connection refused":                     {Cause: CauseRefused},
 		"2001:db8::1 port 80 refuses":            {Cause: CauseRefused},
 		"status 429":                             {Cause: CauseRateLimit, Status: 429},

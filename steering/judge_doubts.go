@@ -347,7 +347,7 @@ func doubtWrongAnswer(h *hearing, c Counted) (Counted, bool) {
 
 	// From here on the rule fits, even if it marks nothing: no later rule may blame a path for a wrong answer.
 	answer := c.Vote.failure()
-	if util.Count(h.votes, func(o Counted) bool { return o.Fresh && o.Vote.failure() == answer }) > 1 {
+	if util.Count(h.votes, func(o Counted) bool { return o.Fresh && o.Vote.kind() == answer.kind() }) > 1 {
 		c.refutesDefect = true
 		return c, true
 	}
@@ -364,7 +364,7 @@ func doubtWrongAnswer(h *hearing, c Counted) (Counted, bool) {
 func (h *hearing) mayBeDefect(c Counted) bool {
 	isTypical := c.Vote.Cause == CauseRateLimit || c.Vote.Cause.isOfCertificate()
 	isBlocked := c.wasDefect && c.Vote.Status == http.StatusForbidden
-	return isTypical || isBlocked || c.Vote.failure() == h.lines.of(c.Observer, h.target).defect
+	return isTypical || isBlocked || c.Vote.kind() == h.lines.of(c.Observer, h.target).defect.kind()
 }
 
 // anyGetsPages reports whether a node reaches the target. Against a rate limit, one that loses some packets will do.

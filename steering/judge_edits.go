@@ -73,16 +73,18 @@ func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
 		return vote
 	}
 
-	fault := portSilent
+	port, cause, fault := namedPort{host: s.Label(), number: n.portOf(s)}, CauseTimeout, portSilent
 	if !vote.Silent() {
-		fault = portRefuses
+		cause, fault = CauseRefused, portRefuses
 	} else if f.Before.lines.of(f.Self.Name, &s.Target).doubts(vote) {
-		fault = portDoubted
+		port.doubted, fault = true, portDoubted
 	}
-	if detail := fmt.Sprintf("%s port %d %s", s.Label(), n.portOf(s), fault); len(detail) <= 64 {
-		vote.Detail = detail
+
+	detail := fmt.Sprintf("%s port %d %s", port.host, port.number, fault)
+	if len(detail) > 64 {
+		return vote
 	}
-	return vote.Typed()
+	return vote.withFailure(cause, detail).with(particulars{port: port})
 }
 
 // checksDiffer reports whether a node that is heard may lack a service.

@@ -33,9 +33,8 @@ type Vote struct {
 
 	// These fields say the same as Detail, for decisions. If Cause is not set, all are taken from Detail.
 	Cause  Cause
-	Status uint16                   // the HTTP status that has failed the check; 0: none
-	Limit  time.Duration            // that the answer has exceeded, for CauseSlow
-	port   unique.Handle[namedPort] // see NamePort; a handle keeps the many votes without one small
+	Status uint16                     // the HTTP status that has failed the check; 0: none
+	more   unique.Handle[particulars] // a handle keeps the many votes without any small
 
 	// Since is the time of the last change of State, by the observer's clock, in whole milliseconds. It also moves when
 	// a service that is down fails again. For a witness that works again, it is the time of the last loss.

@@ -54,7 +54,15 @@ func (z *Zone) AliasWarnings() (warnings []string) {
 // PolicyFaults checks whether the steering policies in records fit the zone's network. It returns the errors for which
 // a zone file with these records would be rejected. The caller must pass either all records of a name, or none.
 func (z *Zone) PolicyFaults(records iter.Seq[Record]) (faults []string) {
+	return z.PolicyFaultsSince(nil, records)
+}
+
+// PolicyFaultsSince is like PolicyFaults. It omits the unknown colos that an earlier version of the zone has in the
+// same
+// policy, where they name sources. That version may be nil.
+func (z *Zone) PolicyFaultsSince(earlier *Zone, records iter.Seq[Record]) (faults []string) {
 	c := newCollector(Source{Origin: z.origin}, time.Time{})
+	c.earlier = earlier
 	for r := range records {
 		if err := c.addRecord(r); err != nil {
 			return []string{err.Error()}
@@ -214,7 +222,9 @@ func (c *collector) checkPolicies(data *content, n *steering.Network) {
 	all, errs := parsePolicies(data.sets(), n)
 	errs = append(errs, all.mistypedColos(data, n)...)
 	for _, wrong := range errs {
-		c.addSetFault(wrong.set, "%v", wrong.err)
+		if !c.earlier.hasSourceNamesOf(wrong.set) {
+			c.addSetFault(wrong.set, "%v", wrong.err)
+		}
 	}
 
 	if len(all) == 0 || len(errs) > 0 {

@@ -14,6 +14,8 @@ import (
 // collector collects the records of a zone into RRsets, from files or from a transfer. It also collects all
 // errors and warnings.
 type collector struct {
+	earlier *Zone // see PolicyFaultsSince
+
 	origin          Name
 	now             time.Time
 	inputs          []input

@@ -397,8 +397,26 @@ func (p policies) mistypedColos(data *content, n *steering.Network) (wrong []*po
 	return wrong
 }
 
+// hasSourceNamesOf reports whether a policy lacks only sources that the same policy in z has named too. z may be nil.
+func (z *Zone) hasSourceNamesOf(policy *RRset) bool {
+	if z == nil {
+		return false
+	}
+	own := z.SetAt(policy.Owner.Lower(), dns.TypeTXT)
+	if own == nil || !namesSources(own.text(), z.network) || !namesSources(policy.text(), z.network) {
+		return false
+	}
+
+	had, _ := steering.ParseSourcePolicy(own.text(), z.network, nil) // both are valid
+	has, _ := steering.ParseSourcePolicy(policy.text(), z.network, nil)
+	isNew := func(name string) bool { return !slices.Contains(had.NamedSources(), name) }
+	return !slices.ContainsFunc(has.NamedSources(), isNew)
+}
+
 // NamesUnknownColo reports whether a fault from PolicyFaults only repeats an unknown colo that z already has in the
 // policy at name. name is in lower case, and begins with _steer.
+//
+// Deprecated: use PolicyFaultsSince, which reads no text.
 func (z *Zone) NamesUnknownColo(name Name, fault string) bool {
 	s := z.SetAt(name, dns.TypeTXT)
 	if s == nil || !namesSources(s.text(), z.network) {

@@ -217,6 +217,7 @@ type Status struct {
 	RolledBack time.Time // when an operator rolled back to the version in service; zero: never
 	Error      string    // why the file is not served; "": it is served
 	Held       bool      // Error says that an edit is held
+	HeldFor    string    // the part of Error that says why, without the advice
 	Gone       bool      // Error says that the file is missing, and what to do
 	Denied     bool      // Error says that this process may not read the file
 	Warnings   []Warning // of the version in service
@@ -266,6 +267,9 @@ func (s *publicState) status() Status {
 	if err := s.err(); err != nil {
 		status.Error, status.Held = err.Error(), s.isHeld()
 		status.Gone, status.Denied = errors.Is(err, errGone), errors.Is(err, fs.ErrPermission)
+		if held, ok := errors.AsType[heldError](err); ok {
+			status.HeldFor = held.reason
+		}
 	}
 	return status
 }

@@ -466,25 +466,32 @@ func (s *Store) logProblems(o Outcome) {
 	}
 }
 
+// heldError says why an edit is held, and how to go on.
+type heldError struct{ reason, advice string }
+
+func (e heldError) Error() string { return e.reason + e.advice }
+
 // hold sets the error that tells the operator why the file is not served. records is how many records the file has.
 func (st *state) hold(records int) {
 	n, zone := st.zone.Note(), st.id.origin.Bare()
-	if st.zone.rolledBack() {
-		st.setHeld(fmt.Errorf("zone %s: rolled back at %s: the content of %s (serial %d) is not served "+
+
+	var held heldError
+	switch {
+	case st.zone.rolledBack():
+		held.reason = fmt.Sprintf("zone %s: rolled back at %s: the content of %s (serial %d) is not served "+
 			"until the file is edited, or accepted with: leeward zone rollback --undo %s",
-			zone, n.RolledBack.UTC().Format(time.DateTime+"Z"), st.file, n.RejectedSerial, zone))
-		return
+			zone, n.RolledBack.UTC().Format(time.DateTime+"Z"), st.file, n.RejectedSerial, zone)
+	case st.zone.adopted():
+		held.reason = fmt.Sprintf("zone %s: %s seems older than the copy of another node, which is served instead",
+			zone, st.file)
+		held.advice = fmt.Sprintf(". To keep the copy: restore the file, or run leeward zone convert %s --to api, "+
+			"then --to file. To serve the file, and drop the newer records on all nodes: leeward reload %[1]s", zone)
+	default:
+		held.reason = fmt.Sprintf("zone %s: the file has %d records, but the version in service has %d: "+
+			"it is not loaded", zone, records, st.zone.Records())
+		held.advice = ". To accept it: leeward reload " + zone
 	}
-
-	if st.zone.adopted() {
-		st.setHeld(fmt.Errorf("zone %s: %s seems older than the copy of another node, which is served instead. "+
-			"To keep the copy: restore the file, or run leeward zone convert %[1]s --to api, then --to file. "+
-			"To serve the file, and drop the newer records on all nodes: leeward reload %[1]s", zone, st.file))
-		return
-	}
-
-	st.setHeld(fmt.Errorf("zone %s: the file has %d records, but the version in service has %d: it is not loaded. "+
-		"To accept it: leeward reload %s", zone, records, st.zone.Records(), zone))
+	st.setHeld(held)
 }
 
 // zoneSuffix ends the name of each zone file.

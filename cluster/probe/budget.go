@@ -220,7 +220,7 @@ func (s *scheduler) reportCrowded() {
 func (s *scheduler) setFaults(w *watch, n int, fault error) {
 	_, unrouted := errors.AsType[noRoute](fault)
 	was := w.unprobed
-	w.localFaults, w.unprobed = n, w.isService() && n >= w.check.Fall && !unrouted
+	w.localFaults, w.unprobed = int32(n), w.isService() && n >= w.check.Fall && !unrouted
 	s.setUnable(w, n >= w.check.Fall || unrouted)
 	if was == w.unprobed {
 		return

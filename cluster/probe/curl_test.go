@@ -172,6 +172,10 @@ func TestTLSLikeCurl(t *testing.T) {
 		{"optional client certificate", &tls.Config{ClientAuth: tls.RequestClientCert}, whole, "passed"},
 		{"the same in TLS 1.2", &tls.Config{ClientAuth: tls.RequestClientCert, MaxVersion: tls.VersionTLS12}, whole, "passed"},
 		{"required client certificate", &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12}, whole, "the server requires a client certificate"},
+		{"required in TLS 1.3", &tls.Config{ClientAuth: tls.RequireAnyClientCert}, whole, needsCertificate.text},
+		{"required by nginx", &tls.Config{ClientAuth: tls.RequestClientCert},
+			"HTTP/1.1 400 Bad Request|Content-Length: 0||", needsCertificate.text},
+		{"challenge", &tls.Config{}, "HTTP/1.1 503 Wait|Cf-Mitigated: challenge|Content-Length: 0||", challenged.text},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			at := serveTLS(t, c.config, func(conn *tls.Conn) {

@@ -120,8 +120,9 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 	defer closeConn()
 
 	exchange, unnegotiated := exchangeHTTP1, false
+	asked := false // for a client certificate
 	if h.check.Type == steering.CheckHTTPS {
-		config, asked := h.tlsConfig(addr, q), false
+		config := h.tlsConfig(addr, q)
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			asked = true
 			return &tls.Certificate{}, nil
@@ -162,10 +163,21 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 		}
 		err = h.judge(r)
 	}
+	if asked && lacksCertificate(err, r.status) {
+		return needsCertificate
+	}
 	if err = inOwnWords(err, errMalformed); unnegotiated && r.status == 0 && (err == errMalformed || isClosed(err)) {
 		return noHTTP1{err}
 	}
 	return err
+}
+
+// lacksCertificate reports whether a server has refused a request because it got no client certificate. With TLS 1.3,
+// the alert comes after the handshake. nginx completes any handshake, and answers with status 400.
+func lacksCertificate(err error, status int) bool {
+	return isAlert(err, "remote error: tls: certificate required") ||
+		isAlert(err, "remote error: tls: bad certificate") ||
+		(err != nil && status == http.StatusBadRequest)
 }
 
 // tlsConfig returns the configuration of a connection to addr.
@@ -216,7 +228,7 @@ func handshakeError(err error, asked bool) error {
 
 	switch refused := isAlert(err, "remote error: tls: handshake failure"); {
 	case asked && (refused || isAlert(err, "remote error: tls: bad certificate")):
-		return failure{cause: steering.CauseDenied, text: "the server requires a client certificate"}
+		return needsCertificate
 	case refused: // the alert does not say which
 		return wrongAnswer("unsupported key (such as RSA-PSS) or cipher, or unknown name")
 	case strings.HasPrefix(err.Error(), "tls: server selected unsupported protocol version"):
@@ -318,7 +330,12 @@ type response struct {
 
 	location string
 	cookies  []string // the Set-Cookie fields
+
+	isChallenge bool // it has one of challengeFields
 }
+
+// challengeFields mark the page with which a filter tests for a browser: that of Cloudflare, and that of AWS WAF.
+var challengeFields = []string{"cf-mitigated", "x-amzn-waf-action"}
 
 // isFinal reports whether this is the last response. For example, 103 (Early Hints) is followed by another one.
 func (r response) isFinal() bool { return r.status >= 200 || r.status == http.StatusSwitchingProtocols }
@@ -353,7 +370,10 @@ func (p *Prober) Redirected(among []steering.TargetID) (list []steering.Target) 
 // judge checks the status and the body of a response.
 func (h *httpCheck) judge(r response) error {
 	if !slices.Contains(h.check.Status, r.status) {
-		return badStatus(r.status)
+		if failure := badStatus(r.status); !r.isChallenge || failure.cause != steering.CauseWrongAnswer {
+			return failure
+		}
+		return challenged
 	}
 	if h.check.Expect == "" {
 		_, err := io.Copy(io.Discard, io.LimitReader(r.body, maxBody))

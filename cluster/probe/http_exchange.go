@@ -69,6 +69,7 @@ func readHeader(reader *bufio.Reader) (r response, err error) {
 	r.gzip = slices.ContainsFunc(slices.Concat(header["content-encoding"], header["transfer-encoding"]), isGzip)
 	r.location = cmp.Or(header["location"]...)
 	r.cookies = header["set-cookie"]
+	r.isChallenge = slices.ContainsFunc(challengeFields, func(name string) bool { return header[name] != nil })
 	r.body, err = bodyOf(reader, r.status, header)
 	return r, err
 }
@@ -99,7 +100,7 @@ func readFields(reader *bufio.Reader) (map[string][]string, error) {
 		case "content-length", "content-encoding", "transfer-encoding":
 			items := strings.Fields(strings.ReplaceAll(strings.ToLower(value), ",", " "))
 			header[name] = append(header[name], items...)
-		case "location", "set-cookie":
+		case "location", "set-cookie", challengeFields[0], challengeFields[1]:
 			header[name] = append(header[name], strings.TrimSpace(value))
 		}
 	}
@@ -329,6 +330,7 @@ func (s *stream) readHeader(f *http2.MetaHeadersFrame) (err error) {
 	s.gzip = isGzip(header.Get("Content-Encoding"))
 	s.location = header.Get("Location")
 	s.cookies = header.Values("Set-Cookie")
+	s.isChallenge = slices.ContainsFunc(challengeFields, func(name string) bool { return header.Get(name) != "" })
 	length := header.Get("Content-Length")
 	if s.sized = length != "" && mayHaveBody(s.status); s.sized {
 		s.due, err = strconv.ParseInt(length, 10, 64)

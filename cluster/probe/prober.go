@@ -439,7 +439,7 @@ func (s *scheduler) publishHistory(w *watch, now time.Time) {
 		v, voted = w.voteWithTimes(now)
 	}
 
-	if voted && w.localFaults < w.check.Fall && !w.unproven.Load() {
+	if voted && int(w.localFaults) < w.check.Fall && !w.unproven.Load() {
 		s.publish(w, v, now)
 	} else {
 		s.dropVote(w)

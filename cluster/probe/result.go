@@ -28,8 +28,8 @@ const maxDetail = 64
 // Other nodes get only the text. So steering.Vote.Typed must find the other fields in it.
 type failure struct {
 	cause  steering.Cause
-	status uint16        // the HTTP status that has failed the check; 0: none
-	limit  time.Duration // that a slow answer has exceeded
+	status uint16 // the HTTP status that has failed the check; 0: none
+	limit  uint32 // the milliseconds that a slow answer has exceeded
 	text   string
 }
 
@@ -39,6 +39,9 @@ var (
 	timeout     = failure{cause: steering.CauseTimeout, text: "timeout"}
 	overdue     = failure{cause: steering.CauseOverdue, text: "slow: no page before the timeout"}
 	packetsLost = failure{cause: steering.CausePacketLoss, text: "slow: packets are lost"}
+
+	needsCertificate = failure{cause: steering.CauseDenied, text: "the server requires a client certificate"}
+	challenged       = failure{cause: steering.CauseDenied, text: "a filter sends a challenge"}
 )
 
 func wrongAnswer(text string) failure { return failure{cause: steering.CauseWrongAnswer, text: text} }
@@ -48,7 +51,7 @@ func badCertificate(text string) failure {
 }
 
 func slowerThan(limit time.Duration) failure {
-	return failure{cause: steering.CauseSlow, limit: limit, text: "slow: over " + limit.String()}
+	return failure{cause: steering.CauseSlow, limit: uint32(limit.Milliseconds()), text: "slow: over " + limit.String()}
 }
 
 func unknownIssuer(text string) failure {
@@ -65,7 +68,9 @@ func (f failure) isWrongAnswer() bool {
 	return f.cause == steering.CauseWrongAnswer || f.cause == steering.CauseDenied
 }
 
-func failureIn(v steering.Vote) failure { return failure{v.Cause, v.Status, v.Limit, v.Detail} }
+func failureIn(v steering.Vote) failure {
+	return failure{v.Cause, v.Status, uint32(v.Limit().Milliseconds()), v.Detail}
+}
 
 // putInto makes f the failure of a vote.
 func (f failure) putInto(v *steering.Vote) {
@@ -73,12 +78,9 @@ func (f failure) putInto(v *steering.Vote) {
 		return
 	}
 
-	v.Detail = ""
-	*v = v.Typed() // forgets all of the former failure
-
+	*v = v.WithLimit(time.Duration(f.limit) * time.Millisecond)
 	v.Cause = f.cause
 	v.Status = f.status
-	v.Limit = f.limit
 	v.Detail = f.text
 }
 
@@ -211,7 +213,7 @@ func certificateProblem(err error, now time.Time) failure {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && now.Before(invalid.Cert.NotBefore):
 		return badCertificate("certificate is not valid yet")
 	case ofIssuer && invalid.Reason == x509.Expired:
-		return badCertificate("certificate of an issuer has expired")
+		return unknownIssuer("certificate of an issuer has expired") // browsers may fetch its successor
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return badCertificate("certificate has expired")
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:

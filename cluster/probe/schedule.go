@@ -377,7 +377,7 @@ func (h *host) reserve(now time.Duration) time.Duration {
 // are running. This does not delay a down vote, which needs only Check.Fall failures.
 func (s *scheduler) start(due *slot, now time.Time) (p probe, ok bool) {
 	w := due.watch
-	hasRoom := due.kind != regular || w.inFlight < w.check.Fall
+	hasRoom := due.kind != regular || int(w.inFlight) < w.check.Fall
 	ok = hasRoom && w.guest().mayAsk(due.kind, w.history, now)
 	if ok {
 		p = w.start(due.kind, now)

@@ -55,8 +55,8 @@ type watch struct {
 	lastRecheck      time.Time
 	lastFullRecheck  time.Time // start of the last recheck that made the full check
 	limited          time.Time // when the server last seemed to limit the rate of probes
-	inFlight         int       // running probes that count for the vote
-	localFaults      int       // consecutive probes that failed because of this node
+	inFlight         int32     // running probes that count for the vote
+	localFaults      int32     // consecutive probes that failed because of this node
 	realStatus       uint16    // of the last failure that fast rechecks cannot have caused
 	asked            int8      // rechecks that failing targets have asked for, see probeOtherHosts
 	misses           int8      // probes that have failed while it was unproven, up to missesOfHidden
@@ -152,7 +152,7 @@ func (w *watch) succeed(old *watch) {
 // because they would keep other services waiting.
 func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 	h, every := w.history, recheckEvery
-	needed := h.needsRecheck() && w.inFlight < h.failuresToFall()-1
+	needed := h.needsRecheck() && int(w.inFlight) < h.failuresToFall()-1
 	switch g := w.pages; {
 	case g != nil && g.due:
 		every, needed = recheckURLEvery, true
@@ -171,7 +171,7 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 	case w.measures(now) && (h.score.again || !w.isService()):
 		every, needed = measureEvery, w.inFlight < 2*maxExtra // lost probes run longer, and must not hide a burst
 	case w.asked > 0:
-		needed = w.inFlight < h.failuresToFall()-1
+		needed = int(w.inFlight) < h.failuresToFall()-1
 	case w.check.sparse && g.hasLineLoss() && h.isUnsettled():
 		every, needed = w.check.Interval/briskProbes, w.inFlight < maxExtra
 		if w.measures(now) {
@@ -186,7 +186,7 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 		}
 	}
 
-	futile := w.isService() && w.localFaults >= w.check.Fall
+	futile := w.isService() && int(w.localFaults) >= w.check.Fall
 	return w.lastRecheck.Add(every), needed && !futile
 }
 
@@ -463,7 +463,7 @@ func (s *scheduler) updateVote(w *watch, e finishedProbe, now time.Time) {
 	switch {
 	case e.localFault != nil:
 		s.faults.report(w.target, e.localFault, now)
-		s.setFaults(w, w.localFaults+1, e.localFault)
+		s.setFaults(w, int(w.localFaults)+1, e.localFault)
 	case e.result.outcome != void:
 		s.setFaults(w, 0, nil)
 	}

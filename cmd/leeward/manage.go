@@ -62,7 +62,8 @@ If Leeward serves the site's whole domain, the name keeps the address of one ser
 	}
 	yesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&o.Force, "force", false, "neither ask the DNS hoster nor wait, even if visitors lose the site")
-	cmd.Flags().DurationVar(&o.Timeout, "timeout", 15*time.Minute, "how long to wait for the change at the DNS hoster")
+	cmd.Flags().Var(durationFlag(&o.Timeout, 15*time.Minute), "timeout",
+		"how long to wait for the change at the DNS hoster")
 
 	return editing(cmd, func(ctx context.Context, h change.Host, args []string) error {
 		o.Confirm = confirmer(cmd, yes)

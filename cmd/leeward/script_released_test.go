@@ -16,6 +16,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/util"
 )
 
 // oldRelease is a released version of the program.
@@ -118,14 +119,15 @@ func TestScriptsWithReleased(t *testing.T) {
 
 // TestReleasedListsAreWhole checks that nobody has removed a line from the lists that a release had.
 func TestReleasedListsAreWhole(t *testing.T) {
-	lists, err := filepath.Glob("testdata/released/*.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-
 	for _, r := range releases()[1:] { // the lists begin with what the first release had
 		if !r.inGit() {
 			t.Skip("the released commits are not here")
+		}
+		files, err := exec.Command("git", "ls-tree", "--name-only", r.commit, "testdata/released/").Output()
+		isList := func(file string) bool { return filepath.Ext(file) == ".txt" }
+		lists := util.Filter(strings.Fields(string(files)), isList)
+		if err != nil || len(lists) == 0 {
+			t.Fatalf("release %s has no lists: %v", r.version, err)
 		}
 		for _, file := range lists {
 			then, err := exec.Command("git", "show", r.commit+":./"+file).Output()

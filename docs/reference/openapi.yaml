@@ -1021,6 +1021,9 @@ components:
         address:
           description: IP address, or name of a host
           type: string
+        inconclusive:
+          description: it refuses the probes, so it may work
+          type: boolean
         reason:
           description: evidence for the verdict, or why the policy keeps the client away
           type: string

@@ -19,6 +19,8 @@ type Site struct {
 	Uplink    string
 	Upstreams []string
 	Hoster    string // as in "AS64496"
+
+	StillRefuses bool // the newest probes of some check are refused there
 }
 
 // rule says that one kind of trouble causes others, if they fit.
@@ -34,8 +36,8 @@ var rules = []rule{
 	{HosterDown, []Kind{ServerDown, ServerAtRisk}, isHosterOf},
 	{UplinkDown, []Kind{NodeGone}, isInColoOf},
 	{ServerDown, []Kind{NodeGone, NodeSilent, NoPeers}, isHostOf},
-	{ServerDown, []Kind{ProbeRefused, CustomerProbeRefused}, hasSubjectOf},
-	{UplinkDown, []Kind{ProbeRefused}, hasSubjectOf},
+	{ServerDown, []Kind{ProbeRefused, CustomerProbeRefused}, hasReplaced},
+	{UplinkDown, []Kind{ProbeRefused}, hasReplaced},
 	{NodeSilent, []Kind{NodeGone}, hasSubjectOf},
 	{Socket, []Kind{Port}, isDNSSocketOf},
 	{State, []Kind{Unsaved}, hasSubjectOf},
@@ -50,7 +52,7 @@ var rules = []rule{
 //	an uplink is down          the servers behind it, and the nodes in its colo
 //	a hoster is down           its servers
 //	a server does not answer   the node on it, and that no other node is heard
-//	a server or uplink fails   that it refuses the probes
+//	a server or uplink fails   that it has refused the probes, unless it still does for another check
 //	a node is silent           that resolvers lack it
 //	a socket is missing        that queries do not reach its node, if it has port 53
 //	the state is not saved     each part that is not
@@ -67,6 +69,10 @@ func (k Kind) MayExplain() bool {
 }
 
 func hasSubjectOf(cause, effect Trouble) bool { return cause.Subject == effect.Subject }
+
+func hasReplaced(cause, effect Trouble) bool {
+	return hasSubjectOf(cause, effect) && !effect.Site.StillRefuses
+}
 
 func isUpstreamOf(cause, effect Trouble) bool {
 	return slices.Contains(effect.Site.Upstreams, cause.Subject)

@@ -41,6 +41,7 @@ type Row struct {
 	TestedByAll  bool          // all nodes test it alike, so any may end it while the one that found it is away
 	OfCustomer   bool          // a target that wakes people does not get it
 	SentByFinder bool          // it is news only if the node that found it can deliver a message while it lasts
+	InOrder      bool          // its subjects sort by urgency; the first few are sent, and the others wait their turn
 }
 
 func finding(kind Kind, level, subject, means string) Row {
@@ -60,6 +61,11 @@ func (r Row) testedByAll() Row {
 
 func (r Row) ofCustomer() Row {
 	r.OfCustomer = true
+	return r
+}
+
+func (r Row) inOrder() Row {
+	r.InOrder = true
 	return r
 }
 

@@ -45,6 +45,13 @@ groups:
         annotations:
           summary: "{{ with $labels.risk }}clients do not arrive: {{ . }}{{ else }}names that are down: {{ $value }}{{ end }}"
           description: clients of a name get no server that works, or the name does not resolve. `leeward status` has the name and the repair
+      - alert: LeewardNameMayBeDown
+        expr: max(leeward_own_names_refused) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "names without a server that is known to work: {{ $value }}"
+          description: clients get a server that refuses the probes, and may refuse them too. Open the site in a browser, and run `leeward status`
       # The kinds node and lag have their own alerts.
       - alert: LeewardRisk
         expr: max by (risk) (risk:leeward_risk_due:max{level="at-risk", risk!~"(node|lag)/.*"}) == 1
@@ -53,11 +60,12 @@ groups:
         annotations:
           summary: "not ready for a failover: {{ $labels.risk }}"
           description: "`leeward status` has the repair. If the risk is intended, add its ID to `incidents.accept`"
-      # A node has five minutes for a reboot, unless no other is left.
+      # A node has five minutes for a reboot, unless no other is left, or it fails again and again.
       - alert: LeewardNodeUnreachable
         expr: |
           up{job="leeward"} == 0
           unless (max_over_time(up{job="leeward"}[4m]) == 1 and on () up{job="leeward"} == 1)
+          or (up{job="leeward"} and avg_over_time(up{job="leeward"}[15m]) < 0.5 and changes(up{job="leeward"}[15m]) >= 4)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -302,7 +310,10 @@ groups:
           summary: "{{ $labels.instance }} runs an earlier configuration than its file"
           description: the file has an error, or needs a reload or a restart. `leeward status` says which
       - alert: LeewardQueriesDropped
-        expr: irate(leeward_dns_dropped_total{reason="queue"}[5m]) > 0
+        expr: |
+          irate(leeward_dns_dropped_total{reason="queue"}[5m]) > 0
+          # The drops come and go.
+          or (rate(leeward_dns_dropped_total{reason="queue"}[2m]) > 0 and changes(leeward_dns_dropped_total[10m]) >= 5)
         for: 1m
         labels: {severity: critical}
         annotations:

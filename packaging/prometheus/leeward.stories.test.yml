@@ -86,6 +86,29 @@ tests:
         exp_samples:
           - {value: 1, labels: '{alertname="LeewardNotJudging", severity="critical", instance="ns1"}'}
           - {value: 1, labels: '{alertname="LeewardQueriesDropped", severity="critical", instance="ns1", reason="queue"}'}
+  # Drops come and go, and another node is in a loop of crashes.
+  - interval: 15s
+    input_series:
+      - {series: 'leeward_dns_dropped_total{reason="queue", instance="ns1"}', values: '0 1 2 3 3 4 5 6 6 7 8 9 9 10 11 12 12 13 14 15 15 16 17 18 18 19 20 21 21 22 23 24 24 25 26 27 27 28 29 30 30 31 32 33 33 34 35 36 36 37 38 39 39 40 41 42 42 43 44 45 45 46 47 48'}
+      - {series: 'up{job="leeward", instance="ns1"}', values: '1x64'}
+      - {series: 'up{job="leeward", instance="ns2"}', values: '1 0x14 1 0x14 1 0x14 1 0x15'}
+    promql_expr_test:
+      - eval_time: 15m
+        expr: *firing
+        exp_samples:
+          - {value: 1, labels: '{alertname="LeewardNodeUnreachable", severity="critical", instance="ns2", job="leeward"}'}
+          - {value: 1, labels: '{alertname="LeewardQueriesDropped", severity="critical", instance="ns1", reason="queue"}'}
+  # All servers of a name refuse the probes from 2 m to 6 m.
+  - interval: 1m
+    input_series:
+      - {series: 'leeward_own_names_refused{instance="ns1"}', values: '0 0 1x3 0x5'}
+    promql_expr_test:
+      - {eval_time: 2m30s, expr: *firing, exp_samples: []}
+      - eval_time: 3m
+        expr: *firing
+        exp_samples:
+          - {value: 1, labels: '{alertname="LeewardNameMayBeDown", severity="critical"}'}
+      - {eval_time: 7m, expr: *firing, exp_samples: []}
   # The nodes say when a risk is due: one at once, and one after 12 m. The third is accepted.
   - interval: 1m
     input_series:

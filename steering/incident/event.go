@@ -43,7 +43,8 @@ func newEvent(r Report, from string) Event {
 	if r.Kind == Verdict {
 		e.Silent, e.OneNode = r.Signs&Silent != 0, r.Signs&OneNode != 0
 		e.slow = r.To == Lossy && r.Signs&Slow != 0
-		e.check, _, _ = strings.Cut(strings.TrimPrefix(r.On, "service:"), " of ")
+		server, _ := cutLast(strings.TrimPrefix(r.On, "service:"), " in ")
+		e.check, _ = cutLast(server, " of ")
 	}
 	return e
 }

@@ -554,28 +554,22 @@ func isForParent(s *zones.RRset) bool { return s.Type == dns.TypeCDS || s.Type =
 // before, because a zone from another server may have invalid policies.
 func newPolicyFaults(before, after *zones.Zone, changed []zones.Name) []string {
 	names := steeredNames(after, changed)
-	faults := policyFaults(after, names)
+	faults := policyFaults(after, before, names)
 	if len(faults) == 0 {
 		return nil
 	}
-	old := policyFaults(before, names)
-	policies := slices.DeleteFunc(slices.Collect(maps.Keys(names)), func(name zones.Name) bool {
-		return !strings.HasPrefix(string(name), steerLabel)
-	})
-	return slices.DeleteFunc(faults, func(fault string) bool {
-		hadIt := func(policy zones.Name) bool { return before.NamesUnknownColo(policy, fault) }
-		return slices.Contains(old, fault) || slices.ContainsFunc(policies, hadIt)
-	})
+	old := policyFaults(before, nil, names)
+	return slices.DeleteFunc(faults, func(fault string) bool { return slices.Contains(old, fault) })
 }
 
 // policyFaults returns what is wrong with the steering policies among the records of some names.
-func policyFaults(z *zones.Zone, names map[zones.Name]bool) []string {
+func policyFaults(z, earlier *zones.Zone, names map[zones.Name]bool) []string {
 	if len(names) == 0 {
 		return nil
 	}
 
 	v := view{base: z}
-	return z.PolicyFaults(func(yield func(zones.Record) bool) {
+	return z.PolicyFaultsSince(earlier, func(yield func(zones.Record) bool) {
 		for _, name := range slices.Sorted(maps.Keys(names)) {
 			for _, r := range v.appendRecords(nil, name) {
 				if !yield(r) {

@@ -160,7 +160,7 @@ func (s *Survey) findParent(ctx context.Context, name string) (servers, string) 
 		}
 
 		// A resolver on this host may hide a zone that has the host's own name. The zone above still refers to it.
-		list := s.serversIn(ctx, recordsIn(hosts, dns.TypeNS), nil)
+		list := s.withRegistered(ctx, s.serversIn(ctx, recordsIn(hosts, dns.TypeNS), nil), at)
 		if at != parentOf(name) {
 			list = s.descend(ctx, list, parentOf(name))
 		}
@@ -169,23 +169,58 @@ func (s *Survey) findParent(ctx context.Context, name string) (servers, string) 
 	return none, "no parent zone was found"
 }
 
+// withRegistered returns the servers that a zone lists, and then the others to which the zone above refers resolvers.
+// The owner enters those at the registrar, so they may differ.
+func (s *Survey) withRegistered(ctx context.Context, own servers, zone string) servers {
+	if dns.CountLabel(zone) < 2 {
+		return own
+	}
+
+	return func(yield func(netip.AddrPort) bool) {
+		seen := map[netip.AddrPort]bool{}
+		for server := range own {
+			if seen[server] = true; !yield(server) {
+				return
+			}
+		}
+
+		above, _ := s.findParent(ctx, zone) // without any, nothing is added
+		for server := range s.referredTo(ctx, above, zone) {
+			if !seen[server] && !yield(server) {
+				return
+			}
+		}
+	}
+}
+
 // descend follows the referrals that some servers give for a name, and returns the servers at their end.
 func (s *Survey) descend(ctx context.Context, list servers, name string) servers {
 	for range mostReferrals {
-		m := s.askAny(ctx, list, name)
-		if m == nil || m.Authoritative || len(m.Answer) > 0 {
-			break
-		}
-
-		referral := slices.DeleteFunc(slices.Clone(m.Ns), func(rr dns.RR) bool {
-			return rr.Header().Rrtype != dns.TypeNS || !dns.IsSubDomain(rr.Header().Name, name)
-		})
+		referral, glue := s.referralFor(ctx, list, name)
 		if len(referral) == 0 {
 			break
 		}
-		list = s.serversIn(ctx, referral, m.Extra)
+		list = s.serversIn(ctx, referral, glue)
 	}
 	return list
+}
+
+// referredTo returns the servers in the referral that some servers give for a name.
+func (s *Survey) referredTo(ctx context.Context, list servers, name string) servers {
+	referral, glue := s.referralFor(ctx, list, name)
+	return s.serversIn(ctx, referral, glue)
+}
+
+// referralFor returns the NS records with which some servers refer a query for a name to others, if they do.
+func (s *Survey) referralFor(ctx context.Context, list servers, name string) (referral, glue []dns.RR) {
+	m := s.askAny(ctx, list, name)
+	if m == nil || m.Authoritative || len(m.Answer) > 0 {
+		return nil, nil
+	}
+
+	return util.Filter(m.Ns, func(rr dns.RR) bool {
+		return rr.Header().Rrtype == dns.TypeNS && dns.IsSubDomain(rr.Header().Name, name)
+	}), m.Extra
 }
 
 // askAny returns the first response of some servers to a query for a name, or nil.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -215,7 +214,12 @@ func (c Caller) editor(editor pdnsapi.Node) pdnsapi.Node {
 }
 
 // author returns the name of the caller in the history of a zone.
-func (c Caller) author() string { return strings.TrimPrefix(c.String(), "created ") }
+func (c Caller) author() string {
+	if c.Way == ByCreatedToken {
+		c.Way = ByToken
+	}
+	return c.String()
+}
 
 // asAuthor returns a function that sends requests in the name of the caller, and with its source.
 func (c Caller) asAuthor(send func(update.Request) update.Result) func(update.Request) update.Result {

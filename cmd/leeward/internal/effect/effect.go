@@ -519,7 +519,7 @@ func (r *Report) Zone(origin string) *api.Effect {
 
 // At returns the effect on the names that have a target in one of the places, or nil if there are none. If anyFailed is
 // true, it adds the names that have a failed target anywhere. It omits the names whose own checks have all failed since
-// before a time.
+// before a time, and those whose clients reach no server anyway.
 func (r *Report) At(places []steering.Place, anyFailed bool, before time.Time) *api.Effect {
 	view := r.facts.View
 	if view == nil || view.Network == nil {
@@ -529,7 +529,7 @@ func (r *Report) At(places []steering.Place, anyFailed bool, before time.Time) *
 	has := r.usesAny(places)
 	recent := func(run steering.Run) bool { return !view.Verdicts.OfService(run.Service()).DownBefore(before) }
 	return r.among(func(g group) bool {
-		return (has(g) || anyFailed && slices.ContainsFunc(g.absent, target.failed)) &&
+		return !g.isLostOnTheWay() && (has(g) || anyFailed && slices.ContainsFunc(g.absent, target.failed)) &&
 			(g.level != api.EffectDown || slices.ContainsFunc(cmp.Or(g.A, g.AAAA).Runs(), recent))
 	})
 }

@@ -98,6 +98,9 @@ func (r *Report) withStray(g group, stray Stray) group {
 	return g
 }
 
+// isLostOnTheWay reports whether clients get none of the addresses of a group. A risk reports that.
+func (g *group) isLostOnTheWay() bool { return g.state == unresolved || g.state == misled }
+
 // calmStrays returns the line for groups at the level ok, if it is not known that the clients of all of them come here.
 // Otherwise it returns "".
 func (r *Report) calmStrays(groups []*group) string {

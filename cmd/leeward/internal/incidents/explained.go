@@ -3,6 +3,7 @@ package incidents
 import (
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"leeward/cluster"
@@ -54,9 +55,18 @@ func (r *Recorder) isExplainedByIncident(risk risks.Risk, now time.Time) bool {
 		effect = r.absenceOf(effect.Subject)
 	}
 
+	stillRefuses := sync.OnceValue(func() bool { return r.opts.Risks.FindsNow(risk.ID) })
 	isCause := func(e incident.Event) bool {
 		isSilence := e.Silent || e.Kind == incident.Node
-		return (isSilence || effect.Kind.IsRefusal()) && trouble.Explains(troubleOf(&e), effect)
+		if !effect.Kind.IsRefusal() {
+			return isSilence && trouble.Explains(troubleOf(&e), effect)
+		}
+
+		refusal := effect
+		if trouble.Explains(troubleOf(&e), refusal) && e.Signs&incident.Known != 0 {
+			refusal.Site.StillRefuses = stillRefuses()
+		}
+		return trouble.Explains(troubleOf(&e), refusal)
 	}
 	tells := func(i incident.Incident) bool {
 		if effect.Kind.IsRefusal() && !i.Open && i.End.Before(risk.Since) { // the server has worked in between

@@ -25,7 +25,7 @@ func (r *Recorder) riskWarnings(target notification.Target) (list []api.Incident
 	open := r.opts.Risks.Open()
 	for _, risk := range open {
 		switch row := risk.Kind().Row(); {
-		case !risk.IsDue(now), row.OfCustomer && target.Pages:
+		case !risk.IsDue(now), row.OfCustomer && target.Pages, row.InOrder && risk.Subject() == risks.More:
 		case IsExplainedByRisk(risk, open), r.isExplainedByIncident(risk, now):
 		case row.SentByFinder && !r.opts.Risks.FindsNow(risk.ID):
 		default:

@@ -37,7 +37,7 @@ func (c *Control) refusalProblems(f *api.Findings, ofCustomer func(steering.Targ
 		if v := &view.Verdicts.Uplinks[u]; isRefusing(v) {
 			name := view.Network.UplinkName(steering.UplinkIndex(u))
 			f.Add(trouble.ProbeRefused, name, "uplink %s", describeRefusal(name, v.Refusal())).
-				Do("%s", refusalAdvice(v.Refusal()))
+				At(trouble.Site{StillRefuses: true}).Do("%s", refusalAdvice(v.Refusal()))
 		}
 	}
 
@@ -119,7 +119,8 @@ func (r refusals) report(f *api.Findings, kind trouble.Kind, services []*steerin
 		if names := server.names(); names != "" {
 			text = names + ": " + text
 		}
-		f.Put(api.NewFinding(kind, subject, text, refusalAdvice(cause)+r.returnAdvice(server)))
+		f.Add(kind, subject, "%s", text).
+			At(trouble.Site{StillRefuses: true}).Do("%s", refusalAdvice(cause)+r.returnAdvice(server))
 	}
 }
 
@@ -152,11 +153,11 @@ func refusalAdvice(cause steering.Vote) string {
 		return api.RateLimitAdvice
 	case cause.Cause == steering.CauseUnknownIssuer:
 		return "let the server send its intermediate certificates (fullchain.pem). If it does, and browsers accept " +
-			"them, update the CA certificates on the nodes"
+			"them, update the CA certificates on the nodes. If browsers refuse them, get another certificate"
 	case cause.Status == http.StatusUnauthorized:
 		return look + "give the check the password in headers:, or check a page that needs none"
 	case cause.Status == 0:
-		return look + "check a page or a port that needs no client certificate"
+		return look + "check a page or a port that needs no client certificate, and has no challenge"
 	}
 	return look + "let the addresses of the nodes, or the User-Agent leeward-probe, through its filter"
 }

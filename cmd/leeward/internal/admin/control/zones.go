@@ -117,8 +117,8 @@ func (z *Zones) Bad() (list []incidents.BadZone) {
 		switch {
 		case s.Error == "" || s.Origin == "" || z.Current().LeftBehind(s.Origin):
 		case s.Held && !s.RolledBack.IsZero(): // the operator has chosen this version
-		case s.Held:
-			reason, _, _ := strings.Cut(s.Error, ". ") // an incident would cut the commands that follow
+		case s.Held: // an incident would cut the commands that follow the reason
+			reason := cmp.Or(s.HeldFor, s.Error)
 			list = append(list, incidents.BadZone{Zone: s.Origin, State: incident.Refused, Reason: reason})
 		case s.Loaded.IsZero():
 			list = append(list, incidents.BadZone{Zone: s.Origin, State: incident.Unserved, Reason: s.Error})

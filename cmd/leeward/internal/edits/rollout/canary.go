@@ -98,22 +98,25 @@ func (w *Watch) Next(l Look) (bad *Period, frozen time.Time) {
 	case h == unwell && w.unclear:
 		w.Reason += ": it lacks power or network, or hangs"
 		return nil, time.Time{}
-	case h == away, w.lastWell.IsZero(), l.knows(w.lastWell, w.Reason):
+	case h == away, w.lastWell.IsZero(), l.knows(w.lastWell):
 		w.lastWell = time.Time{}
 		return nil, time.Time{}
 	case l.Now.Sub(w.lastWell) < unwellFor+l.before()*turn:
 		return nil, w.lastWell
 	}
 	end := End{l.Host(), w.lastWell}
-	bad = end.suspects(w.lastWell, l.For, w.Reason)
+	if bad = end.suspects(w.lastWell, l.For, w.Reason); bad != nil {
+		bad.Unwell = l.Canary
+	}
 	w.lastWell, w.unclear = time.Time{}, end.Host == HostUnclear
 	return bad, time.Time{}
 }
 
-// knows reports whether another node has already withdrawn the edits that the canary tried at a time, for the same reason.
-func (l Look) knows(at time.Time, reason string) bool {
+// knows reports whether another node has already withdrawn the edits that the canary tried at a time, because it
+// was unwell.
+func (l Look) knows(at time.Time) bool {
 	return slices.ContainsFunc(l.Withdrawn, func(p Period) bool {
-		return p.Reason == reason && p.To.Sub(at).Abs() < clockSlack
+		return p.Unwell == l.Canary && p.To.Sub(at).Abs() < clockSlack
 	})
 }
 

@@ -30,7 +30,8 @@ type Rules struct {
 type Period struct {
 	From, To time.Time
 	Reason   string
-	Crashed  bool // this node has crashed again and again; other nodes may serve the edits
+	Unwell   string // the canary, if another node has found it dead or suspect
+	Crashed  bool   // this node has crashed again and again; other nodes may serve the edits
 }
 
 // Has reports whether a time is in the period.
@@ -185,10 +186,21 @@ func WithdrawnBy(notes []cluster.Note) (list []Period) {
 		to, err2 := strconv.ParseInt(words[1], 10, 64)
 		if err1 == nil && err2 == nil {
 			p := Period{From: time.UnixMilli(from).UTC(), To: time.UnixMilli(to).UTC(), Reason: words[2]}
+			p.Unwell = unwellIn(p.Reason)
 			list = append(list, p)
 		}
 	}
 	return list
+}
+
+// unwellIn returns the canary that the reason in a note calls dead or suspect, or "". The released format of the note
+// has no field for it.
+func unwellIn(reason string) string {
+	canary, state, _ := strings.Cut(reason, " is ")
+	if s := cluster.State(state); s != cluster.Dead && s != cluster.Suspect {
+		return ""
+	}
+	return canary
 }
 
 // Expiring returns the notes to issue again, because they expire soon.

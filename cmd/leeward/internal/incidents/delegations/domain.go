@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/miekg/dns"
+	"golang.org/x/net/publicsuffix"
 
 	"leeward/cmd/leeward/internal/effect"
 	"leeward/internal/trouble"
@@ -37,9 +38,7 @@ func (t *test) withoutHoster(ctx context.Context, name, why string) *result {
 	case dns.CountLabel(domain) < 2:
 		return &result{untested: why}
 	case t.failsOnlyValidation(ctx, domain):
-		f.text = fmt.Sprintf("the DNSSEC of %s is broken, so resolvers that validate reject its names", bare(domain))
-		f.do = fmt.Sprintf("at the registrar, enter the DS record that the DNS hoster of %s shows, or remove it",
-			bare(domain))
+		return withBrokenDNSSEC(domain)
 	case t.isRefused(ctx, domain):
 		f.text = fmt.Sprintf("the name servers of %s refuse to answer for it", bare(domain))
 		f.do = "restore the domain at its DNS hoster, or correct its name servers at the registrar"
@@ -49,14 +48,66 @@ func (t *test) withoutHoster(ctx context.Context, name, why string) *result {
 	return &result{stray: effect.Lost, faults: []fault{f}}
 }
 
-// withoutDomain returns the result for a name without records if its top-level domain lacks the domain above it.
-// Otherwise it returns nil.
+func withBrokenDNSSEC(domain string) *result {
+	f := fault{kind: trouble.Domain, subject: bare(domain), isOutage: true}
+	f.text = fmt.Sprintf("the DNSSEC of %s is broken, so resolvers that validate reject its names", bare(domain))
+	f.do = fmt.Sprintf("at the registrar, enter the DS record that the DNS hoster of %s shows, or remove it",
+		bare(domain))
+	return &result{stray: effect.Lost, faults: []fault{f}}
+}
+
+// hasStaleDS reports whether the registry has a DS record for a domain, and the DNS hoster has no key for it. This
+// node's resolver need not validate, but those of most visitors do.
+func (t *test) hasStaleDS(ctx context.Context, domain string) bool {
+	cached := t.resolve(ctx, new(dns.Msg).SetQuestion(domain, dns.TypeDS))
+	if cached == nil || len(recordsOfType[*dns.DS](cached)) == 0 {
+		return false
+	}
+
+	hoster := t.survey("").AskHosters(ctx, domain)[0]
+	if hoster.Err != "" {
+		return false
+	}
+	query := new(dns.Msg).SetQuestion(domain, dns.TypeDNSKEY).SetEdns0(1232, false)
+	query.RecursionDesired = false
+	m := t.exchange(ctx, netip.AddrPortFrom(hoster.Server, 53), query).Msg
+	if m == nil || m.Truncated || !m.Authoritative || m.Rcode != dns.RcodeSuccess {
+		return false
+	}
+
+	keys := recordsOfType[*dns.DNSKEY](m)
+	if len(unmatchedDS(recordsOfType[*dns.DS](cached), keys)) == 0 {
+		return false
+	}
+	present, _ := t.survey(domain).DS(ctx) // none after an error
+	return len(unmatchedDS(present, keys)) > 0
+}
+
+func recordsOfType[T dns.RR](m *dns.Msg) (list []T) {
+	for _, rr := range m.Answer {
+		if record, ok := rr.(T); ok {
+			list = append(list, record)
+		}
+	}
+	return list
+}
+
+// domainOf returns the domain that the owner of a name has registered, such as example.co.uk, or "".
+func domainOf(name string) string {
+	domain, err := publicsuffix.EffectiveTLDPlusOne(bare(name))
+	if err != nil {
+		return ""
+	}
+	return domain + "."
+}
+
+// withoutDomain returns the result for a name without records if the registry lacks its domain. Otherwise it returns
+// nil.
 func (t *test) withoutDomain(ctx context.Context, name string) *result {
-	labels := dns.Split(name)
-	if len(labels) <= 2 {
+	domain := domainOf(name)
+	if domain == "" {
 		return nil
 	}
-	domain := name[labels[len(labels)-2]:]
 	if m := t.resolveSOA(ctx, domain, false); m == nil || m.Rcode != dns.RcodeNameError {
 		return nil
 	}
@@ -74,6 +125,10 @@ func (t *test) withoutDomain(ctx context.Context, name string) *result {
 func (t *test) resolveSOA(ctx context.Context, name string, unchecked bool) *dns.Msg {
 	query := new(dns.Msg).SetQuestion(name, dns.TypeSOA)
 	query.CheckingDisabled = unchecked
+	return t.resolve(ctx, query)
+}
+
+func (t *test) resolve(ctx context.Context, query *dns.Msg) *dns.Msg {
 	for _, resolver := range t.resolvers() {
 		if m := t.exchange(ctx, resolver, query).Msg; m != nil {
 			return m

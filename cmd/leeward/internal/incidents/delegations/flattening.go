@@ -16,7 +16,7 @@ import (
 
 // How long a hoster that flattens may give an address that this node does not give.
 const (
-	longestLag    = 90 * time.Second // if that server is down
+	longestLag    = 90 * time.Second // if that server is down or drained
 	longestDetour = time.Hour        // if it works: clients return in slices, and the hoster may be in another one
 )
 
@@ -37,7 +37,7 @@ func offerOf(view *dnsserver.View, name string) (o offer) {
 			case err != nil: // a host
 			case a.Share > 0:
 				o.given = append(o.given, addr)
-			case a.Verdict == steering.Down:
+			case a.Verdict == steering.Down, a.Verdict == steering.Drained:
 				o.down = append(o.down, addr)
 			}
 		}

@@ -145,7 +145,7 @@ func (m *Monitor) replan(mayForget bool) {
 	next := map[subject]*appointment{}
 	for _, s := range slices.Concat(p.urgent, p.others) {
 		next[s] = cmp.Or(m.schedule[s], &appointment{})
-		if s.isSite && !slices.Equal(p.steered[s.name], m.steered[s.name]) { // its records have come or gone
+		if s.isSite && p.differsAt(s.name, m.live[s], m.plan) {
 			next[s].due = time.Time{}
 		}
 	}
@@ -284,8 +284,9 @@ func (m *Monitor) test(ctx context.Context, c *client, p *plan, s subject, fresh
 
 	m.mu.Lock()
 	t.before = m.results[s]
-	target := m.knownTarget(s)
+	target, isFlattened := m.knownTarget(s), m.watched[s].Flattened
 	m.mu.Unlock()
+	t.needsTarget = isFlattened && !m.opts.Risks.Acceptance()(trouble.SiteLost.ID(bare(s.name)))
 
 	if s.isSite {
 		return t.site(ctx, s.name, target)
@@ -450,11 +451,28 @@ func (m *Monitor) publish() {
 		return
 	}
 
+	m.doubtEnded(listed)
 	m.listed, m.accepts = listed, m.opts.Risks.Acceptance()
 	m.outdated = false
 	after := m.summarize(time.Now())
 	if before := m.summary.Swap(after); !slices.Equal(before.faults, after.faults) {
 		m.opts.Risks.Poke()
+	}
+}
+
+// doubtEnded drops the results whose risk another node has ended while this one was away. They must not begin it again
+// without a new test. The caller has the lock.
+func (m *Monitor) doubtEnded(open []risks.Risk) {
+	has := func(list []risks.Risk, f fault) bool {
+		return slices.ContainsFunc(list, func(r risks.Risk) bool { return r.ID == f.id() })
+	}
+	hasEnded := func(f fault) bool { return has(m.listed, f) && !has(open, f) }
+
+	for s, r := range m.results {
+		if slices.ContainsFunc(r.faults, hasEnded) {
+			delete(m.results, s)
+			*m.schedule[s] = appointment{fresh: true}
+		}
 	}
 }
 

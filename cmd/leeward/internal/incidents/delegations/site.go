@@ -36,8 +36,17 @@ func (t *test) site(ctx context.Context, site, was string) *result {
 	r := v.follow(ctx, []string{site})
 
 	isDropped := t.steered[site] == nil
-	if isDropped && r.stray != 0 && !r.isOurs {
+	switch domain := domainOf(site); {
+	case isDropped && r.stray == effect.Lost && t.needsTarget:
+		r = v.lost("its DNS hoster flattens a CNAME to %s, which the zone does not have", bare(v.target))
+		r.faults[0].do = "put that name back into the zone. If you have given the site up, add " +
+			r.faults[0].id() + " to incidents.accept"
+	case isDropped && r.stray != 0 && !r.isOurs:
 		return &result{isReleased: true}
+	case (r.live || r.isDirect) && domain != "" && t.zoneOf(domain).name == "" && t.hasStaleDS(ctx, domain):
+		isOurs := r.live
+		r = withBrokenDNSSEC(domain)
+		r.isOurs = isOurs
 	}
 	return r
 }
@@ -48,6 +57,7 @@ func (t *test) site(ctx context.Context, site, was string) *result {
 //	the chain ends                                         clients            fault
 //	in a served zone, at a name without addresses          fail               site
 //	there, at addresses that are not the site's            are misled         cname
+//	there, at some of these, which are not steered         have no failover   cname
 //	there, at any other name                               come here          none
 //	in a loop                                              fail               site
 //	at a target whose zone is gone, without addresses      fail               site
@@ -60,7 +70,7 @@ func (v *visit) follow(ctx context.Context, chain []string) *result {
 	// The zone of the site itself may be a copy that is not in use.
 	zone := v.zoneOf(name)
 	if zone.name != "" && (name != v.site || v.wasLive(zone)) {
-		return v.endsInZone(name, zone)
+		return v.endsInZone(v.behindAliases(name))
 	}
 
 	v.lookups++
@@ -98,7 +108,25 @@ func (v *visit) follow(ctx context.Context, chain []string) *result {
 
 func hasRecord(a survey.Answer) bool { return a.Alias != "" || len(a.Addrs) > 0 }
 
-func (v *visit) endsInZone(name string, zone subject) *result {
+// behindAliases follows the CNAME records of the served zones, until it meets the target, or one that leads outside.
+func (v *visit) behindAliases(name string) string {
+	for range zones.MaxChain {
+		found := v.zones.Zone(wire(v.zoneOf(name).name)).Lookup([]byte(wire(name)), dns.TypeA)
+		if name == v.target || found.Kind != zones.CNAME || found.Set.Reach() != nil {
+			break
+		}
+
+		alias := zones.Name(found.Set.RData(0)).Lower().String()
+		if v.zoneOf(alias).name == "" {
+			break
+		}
+		name = alias
+	}
+	return name
+}
+
+func (v *visit) endsInZone(name string) *result {
+	zone := v.zoneOf(name)
 	z := v.zones.Zone(wire(zone.name))
 	if z.Unready() != "" {
 		return &result{live: true, target: name}
@@ -112,6 +140,10 @@ func (v *visit) endsInZone(name string, zone subject) *result {
 		r.faults[0].do = "put that name back into the zone, or correct the CNAME at the DNS hoster"
 	case len(addrs) > 0 && len(foreignAmong(addrs, v.own)) == len(addrs):
 		r = v.elsewhere(name, addrs)
+	case len(addrs) > 0 && !v.isSteered(name) && v.isSteered(v.target):
+		text := fmt.Sprintf("%s has no failover: its CNAME leads to %s, which is not steered", bare(v.site), bare(name))
+		f := fault{kind: trouble.CNAME, subject: bare(v.site), text: text, do: v.repair()}
+		r = &result{stray: effect.Bypassed, addrs: addrs, faults: []fault{f}}
 	default:
 		return &result{live: true, target: name}
 	}

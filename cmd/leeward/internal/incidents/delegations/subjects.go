@@ -130,6 +130,14 @@ func (p *plan) addDropped(m memory, isPrivate func(zones.Name) bool) {
 	}
 }
 
+// differsAt reports whether the records of a site have come or gone since another plan, or those of the name to which
+// it
+// leads. That may be "".
+func (p *plan) differsAt(site, target string, before *plan) bool {
+	return !slices.Equal(p.steered[site], before.steered[site]) ||
+		(before.zones != nil && !slices.Equal(p.addressesAt(target), before.addressesAt(target)))
+}
+
 // zoneOf returns the served zone that has a name.
 func (p *plan) zoneOf(name string) subject {
 	if z := p.zones.Find([]byte(wire(name)), dns.TypeA); name != "" && z != nil {
@@ -160,6 +168,16 @@ func (p *plan) addressesAt(name string) (addrs []netip.Addr) {
 		addrs = append(addrs, policy.Fallback...)
 	}
 	return addrs
+}
+
+// isSteered reports whether a name in a served zone has steered addresses.
+func (p *plan) isSteered(name string) bool {
+	z := p.zones.Find([]byte(wire(name)), dns.TypeA)
+	steers := func(qtype uint16) bool {
+		set := z.SetAt(wire(name), qtype)
+		return set != nil && set.Reach() != nil
+	}
+	return name != "" && z != nil && (steers(dns.TypeA) || steers(dns.TypeAAAA))
 }
 
 // standsFor reports whether a steered name is the one that leeward init writes for a site.

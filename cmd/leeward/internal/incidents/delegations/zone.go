@@ -57,6 +57,8 @@ type test struct {
 	isNotified func(netip.AddrPort) bool
 	before     *result // of the last test; may be nil
 
+	needsTarget bool // the DNS hoster flattens the site's CNAME, and the owner has not given the site up
+
 	// Only cluster.nodes has the public addresses of all nodes. Without it, a silent address may be that of this node,
 	// behind NAT.
 	listed []config.ListedNode
@@ -113,7 +115,7 @@ func (t *test) delegation(ctx context.Context, z *zones.Zone, parent delegation.
 	if parent.ServesZone {
 		return t.atParent(ctx, z, parent)
 	}
-	if len(parent.NS) == 0 {
+	if len(parent.NS) == 0 && domainOf(origin) != origin {
 		if r := t.withoutDomain(ctx, origin); r != nil {
 			return r
 		}

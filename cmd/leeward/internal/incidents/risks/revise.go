@@ -30,7 +30,7 @@ type situation struct {
 }
 
 // limit returns the risks among some findings, each once. It replaces those beyond mostOfKind by one for each kind. The
-// listed ones keep their places, and accepted ones need none.
+// listed ones keep their places, and accepted ones need none. If a kind is in order, its first ones always get a place.
 func (s situation) limit(findings []api.Finding) (list []api.Finding) {
 	byID := map[string]api.Finding{}
 	for _, f := range findings {
@@ -51,10 +51,19 @@ func (s situation) limit(findings []api.Finding) (list []api.Finding) {
 		kind     trouble.Kind
 		accepted bool
 	}
+	classOf := func(id string) class { return class{byID[id].Code, s.accepts(id)} }
+
+	rank, isUrgent := map[class]int{}, map[string]bool{}
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		c := classOf(id)
+		rank[c]++
+		isUrgent[id] = c.kind.Row().InOrder && (rank[c] <= mostOfKind || isNew(id) == 0)
+	}
+
 	count, rest := map[class]int{}, map[trouble.Kind][]api.Finding{}
 	for _, id := range slices.SortedFunc(maps.Keys(byID), order) {
-		c := class{byID[id].Code, s.accepts(id)}
-		if count[c]++; count[c] <= mostOfKind {
+		c := classOf(id)
+		if count[c]++; count[c] <= mostOfKind || isUrgent[id] {
 			list = append(list, byID[id])
 		} else if !c.accepted {
 			rest[c.kind] = append(rest[c.kind], byID[id])

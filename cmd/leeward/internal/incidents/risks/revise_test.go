@@ -2,12 +2,14 @@ package risks
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/trouble"
+	"leeward/internal/util"
 )
 
 var now = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -116,5 +118,22 @@ func TestRelease6SeesOnlyRisksWithItsWait(t *testing.T) {
 		if _, isRead := riskIn(note); !isRead || (err == nil) != want {
 			t.Errorf("%s: read today: %t; by release 0.6.0: %v", kind, isRead, err)
 		}
+	}
+}
+
+func TestUrgentCertificateGetsPlace(t *testing.T) {
+	s := situation{listed: map[string]Risk{}, accepts: func(string) bool { return false }}
+	f := &api.Findings{}
+	for day := range 8 {
+		until := fmt.Sprintf("2030-01-0%dT00:00:00Z", day+1)
+		f.Add(trouble.Certificate, until, "it expires")
+		if day >= 1 && day <= mostOfKind {
+			s.listed[trouble.Certificate.ID(until)] = Risk{}
+		}
+	}
+
+	got := util.Map(s.limit(f.ByLevel()), func(f api.Finding) string { return f.Subject })
+	if len(got) != mostOfKind+2 || !slices.Contains(got, "2030-01-01T00:00:00Z") {
+		t.Errorf("want the listed ones, the first, and one entry for the rest: %q", got)
 	}
 }

@@ -59,6 +59,7 @@ func (d *Daemon) metricValues() metrics.State {
 		Unprobed:       d.zones.Current().RefusedAddresses(),
 		Levels:         map[string]int{},
 		OwnHealthy:     d.config().Incidents.OwnZones != nil && effects.Own().Healthy(),
+		OwnRefused:     effects.CountRefused(d.config().Incidents.OwnZones == nil),
 		OwnDown:        effects.CountDown(d.config().Incidents.OwnZones == nil),
 	}
 	for _, level := range effects.Levels() {
@@ -108,6 +109,11 @@ func (d *Daemon) Problems(f *api.Findings) {
 		d.zones.Follower.Problems(f)
 	}
 	d.zones.HomeProblems(f)
+	if why := d.saver.Problem(); why != "" {
+		f.Add(trouble.Unsaved, trouble.ThisNode,
+			"cannot save the state, a restart would lose verdicts, drains, challenges and incidents: %s", why).
+			Do("make %s writable, with free space", d.state)
+	}
 	d.zones.RemovedProblems(f)
 	d.zones.EarlierProblems(f)
 	d.zones.PrivateProblems(f)
@@ -128,11 +134,6 @@ func (d *Daemon) Problems(f *api.Findings) {
 	d.refusals.Problems(f, time.Now())
 	d.beacon.Problems(f, now())
 	d.notifications.Problems(f)
-	if why := d.saver.Problem(); why != "" {
-		f.Add(trouble.Unsaved, trouble.ThisNode,
-			"cannot save the state, a restart would lose verdicts, drains, challenges and incidents: %s", why).
-			Do("make %s writable, with free space", d.state)
-	}
 }
 
 // judgingStuck is the maximum age of verdicts. With older ones, the node counts as unhealthy.

@@ -62,6 +62,7 @@ type publicDNS struct {
 	zones atomic.Pointer[map[string]map[string][]dns.RR] // by address and origin
 
 	flattens, dropsDS atomic.Bool
+	ignoresDS         atomic.Bool // the resolver does not validate
 }
 
 func (p *publicDNS) publish(text string) {
@@ -165,7 +166,7 @@ func (p *publicDNS) resolve(name string, qtype uint16, turn, depth int) (records
 		if m.Authoritative {
 			return m.Answer, m.Rcode
 		}
-		if ds := ask(m.Ns[0].Header().Name, dns.TypeDS); ds != nil && ds.Answer != nil {
+		if ds := ask(m.Ns[0].Header().Name, dns.TypeDS); ds != nil && ds.Answer != nil && !p.ignoresDS.Load() {
 			break
 		}
 
@@ -289,6 +290,15 @@ func mistakes() []mistake {
 		public("zone created at the hoster", " -> .*delete the zone", `\z`, fmt.Sprintf(copyAt, "hoster")),
 		public("DS record", " -> .*remove the DS",
 			`\z`, "hoster example.com. leeward DS 7 13 2 "+strings.Repeat("ab", 32)),
+		public("further server at the registrar", strangerAt+" -> ", `\z`, "registry com. example NS stranger\n"+
+			"stranger example.com. @ SOA first.com. host 1 1 1 1 60\nstranger example.com. @ NS first.com.\n"+
+			"stranger example.com. leeward NS ns-a-leeward\nstranger example.com. ns-a-leeward A 100.65.0.10\n"),
+		public("DS record at the registrar", " -> .*enter the DS record",
+			`\z`, "registry com. example DS 7 13 2 "+strings.Repeat("ab", 32)),
+		{
+			"CNAME to a broken alias", []string{"CNAME www.leeward$", "CNAME old.leeward"},
+			[]string{`\z`, "old CNAME gone\n"}, "gone.leeward.example.com, which the zone does not have",
+		},
 		public("domain deleted at the hoster", " -> restore the domain", `^hoster.*`, ""),
 		public("domain expired", " -> .*renew the domain", `.* example NS.*`, ""),
 		{"records deleted in the zone", nil, []string{`^(_steer.)?www.*`, ""}, " -> put that name back"},
@@ -360,6 +370,50 @@ func TestWorldWarnsOfMistakeInNewName(t *testing.T) {
 		w.expectMessages(2*time.Minute, "^incident.ended")
 		w.expectStatus(allIsWell, true)
 	})
+}
+
+func TestWorldFindsStaleDSWithoutValidation(t *testing.T) {
+	testenv.Long(t)
+	inPublic(t, publicRecords, func(w *world, p *publicDNS) {
+		p.ignoresDS.Store(true)
+		p.publish(publicRecords + "registry com. example DS 7 13 2 " + strings.Repeat("ab", 32))
+		w.testDelegationsNow()
+		w.expectSoon(100*time.Second, "^warning DOWN: www.example.com .*DNSSEC of example.com is broken")
+	})
+}
+
+func TestWorldFindsCNAMEToUnsteeredName(t *testing.T) {
+	testenv.Long(t)
+	inPublic(t, publicRecords, func(w *world, p *publicDNS) {
+		w.editSiteZone(`\z`, "one A 100.65.0.10\n")
+		p.publish(edited(publicRecords, "CNAME www.leeward$", "CNAME one.leeward"))
+		w.testDelegationsNow()
+		w.expectSoon(7*time.Minute, "^warning www.example.com has no failover: .*one.leeward.example.com")
+	})
+}
+
+// A node that was away must not repeat a fault that the other has seen end.
+func TestWorldDoesNotRepeatRepairedFault(t *testing.T) {
+	testenv.Long(t)
+	for _, away := range []string{"a", "b"} {
+		inPublic(t, publicRecords, func(w *world, p *publicDNS) {
+			p.publish(edited(publicRecords, withoutWWW, ""))
+			w.testDelegationsNow()
+			w.expectSoon(100*time.Second, "^warning DOWN")
+
+			cut := &event{kind: "link", on: away}
+			w.network.set(cut, true)
+			p.publish(publicRecords)
+			w.messagesWithin(3 * time.Minute)
+			w.network.set(cut, false)
+			for _, text := range w.messagesWithin(2 * time.Minute) {
+				if strings.HasPrefix(text, "warning DOWN") {
+					t.Errorf("after the return of %s: %s", away, text)
+				}
+			}
+			w.expectStatus("DOWN", false)
+		})
+	}
 }
 
 func TestWorldRemembersThatSiteHasWorked(t *testing.T) {
@@ -483,6 +537,27 @@ func TestWorldKnowsFlatteningFromAddress(t *testing.T) {
 			w.t.Errorf("the hoster no longer follows, and the messages are %s", got)
 		}
 		w.expectStatus(seemsWell, false)
+	})
+}
+
+func TestWorldMissesRecordsOfFlattenedSite(t *testing.T) {
+	testenv.Long(t)
+	inPublic(t, publicRecords, func(w *world, p *publicDNS) {
+		p.flattens.Store(true)
+		w.testDelegationsNow()
+		w.messagesWithin(time.Minute)
+		failure := &event{kind: "error", on: "a"}
+		w.network.set(failure, true)
+		w.messagesWithin(time.Minute)
+		w.network.set(failure, false)
+		w.expectSoon(8*time.Minute, "^incident.ended")
+
+		w.editSiteZone(`^(_steer.)?www.*`, "")
+		w.expectSoon(100*time.Second, "^warning DOWN: www.example.com .* -> put that name back")
+
+		w.must(w.nodes["a"].daemon.control.ExpectRemoval("www.example.com"))
+		w.messagesWithin(4 * time.Minute)
+		w.expectStatus("www.example.com", false)
 	})
 }
 

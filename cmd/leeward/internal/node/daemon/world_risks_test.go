@@ -389,7 +389,7 @@ func TestWorldSaysUpOnlyIfNameLeadsHere(t *testing.T) {
 	for record, want := range map[string][]string{
 		"www CNAME www.leeward": {`^incident.open www.example.com is up, now on the standby \(100.66.0.10\)`},
 		"www A 100.65.0.10":     {"^incident.open DOWN: www.example.com does not lead to Leeward"},
-		"www A 100.70.0.10":     {"DOWN: www.example.com .*your", "DOWN: www.example.com .*your"},
+		"www A 100.70.0.10":     {"^warning DOWN: www.example.com .*your", "^incident.open .*100.65.0.10.* is down"},
 	} {
 		atHoster(t, nil, func(w *world) {
 			w.network.hoster.edit(`^www.*`, record)

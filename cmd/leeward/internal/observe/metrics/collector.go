@@ -316,6 +316,7 @@ func (s *State) put(put put) {
 	put(probeRefused, float64(s.Unprobed))
 	put(ownHealthy, oneIf(s.OwnHealthy))
 	put(ownDown, float64(s.OwnDown))
+	put(ownRefused, float64(s.OwnRefused))
 	for _, level := range api.EffectLevels() {
 		put(namesNow, float64(s.Levels[level]), level)
 	}

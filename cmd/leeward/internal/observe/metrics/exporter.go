@@ -54,6 +54,7 @@ type State struct {
 	ZoneLoad       time.Duration
 	Levels         map[string]int           // names by the level of their effect
 	OwnHealthy     bool                     // false without incidents.own_zones
+	OwnRefused     int                      // names whose clients get a server that refuses the probes
 	OwnDown        int                      // names that are down, without those that a risk reports
 	Expiring       map[netip.Addr]time.Time // end of certificates with little life left
 	Risks          []risks.Risk             // the open ones

@@ -72,6 +72,8 @@ var (
 		"risk", "level")
 	ownDown = gauge("own_names_down", "Names that are down, without those that a risk reports because they do not "+
 		"resolve. With `incidents.own_zones`, also without those of customers.")
+	ownRefused = gauge("own_names_refused", "Names whose clients get a server that refuses the probes, because none "+
+		"is known to work. With `incidents.own_zones`, without those of customers.")
 	drained = gauge("drained", "1 for each upstream, uplink and checked address that is drained. It has only "+
 		"`upstream`, or `colo` and `uplink`, or `address`.", "upstream", "colo", "uplink", "address")
 	probeExpiring = gauge("probe_certificate_expiry_seconds", "Time until a certificate at the address expires. "+

@@ -95,6 +95,11 @@ func (s *site) outage(addresses []dnsserver.ExplainedAddress) error {
 			continue
 		}
 
+		if a.Inconclusive {
+			text := fmt.Sprintf("%s %s refuses the probes: %s", s.roleOf(a), a.Address, a.Reason)
+			return &failure{text, "follow the advice of leeward status, and repeat the drill"}
+		}
+
 		text := fmt.Sprintf("%s %s is %s: %s", s.roleOf(a), a.Address, a.Verdict, a.Reason)
 		return &failure{text, afterRepair}
 	}

@@ -15,6 +15,7 @@ import (
 	"leeward/cmd/leeward/internal/tools/page"
 	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
+	"leeward/steering"
 	"leeward/zones"
 )
 
@@ -138,6 +139,9 @@ func (n *node) testSite(ctx context.Context, s site, p siteState, confirm Confir
 	case !passed && slices.ContainsFunc(pages, page.Response.NeedsPassword):
 		return change.Refuse("nothing was changed: %s needs a password. Give the URL of a page without one, "+
 			"such as /healthz. To check with the password afterwards, see docs/guides/checks.md", s.url)
+	case !passed && slices.ContainsFunc(pages, isFiltered):
+		return change.Refuse("nothing was changed: a server refuses the probes. Let the addresses of the nodes, " +
+			"or the User-Agent leeward-probe, through its filter, and repeat the command")
 	case !passed:
 		return change.Refuse("nothing was changed: each server must answer the URL with a page. " +
 			"Set up the site there, and repeat the command. For its certificate, see docs/guides/certificates.md")
@@ -149,6 +153,10 @@ func (n *node) testSite(ctx context.Context, s site, p siteState, confirm Confir
 		return err
 	}
 	return n.checkSpelling(ctx, s, pages, confirm)
+}
+
+func isFiltered(r page.Response) bool {
+	return steering.CauseOfStatus(uint16(r.Status)) == steering.CauseDenied
 }
 
 // checkSpelling asks about a new name that neither the DNS nor any server knows.

@@ -37,6 +37,7 @@ type hoster struct {
 type way struct {
 	leadsHere  bool          // at least one server leads to the target
 	mayFlatten bool          // one gives an address of the site, which it may have looked up at the target
+	foreign    []string      // the addresses that they give, and that are none of the site's
 	ttl        time.Duration // the longest of the records on the way
 	untested   string        // why not each server was asked; "": all were
 }
@@ -60,6 +61,8 @@ func (h hoster) look(ctx context.Context) (w way) {
 				names = util.AppendNew(names, dns.CanonicalName(alias.Target))
 			case h.isOfSite(addressIn(rr)):
 				w.mayFlatten = true
+			default:
+				w.foreign = util.AppendNew(w.foreign, addressIn(rr).String())
 			}
 		}
 	}

@@ -51,7 +51,7 @@ func Remove(ctx context.Context, h change.Host, text string, o RemoveOptions) er
 	if r.isAtHoster() && !o.Force {
 		w := waiter{RemoveOptions: o, printf: h.Printf, site: s.name, advice: n.adviceForHoster(r)}
 		w.look = func(ctx context.Context) way {
-			_ = change.Server(n.cfg).ExpectRemoval(r.name) // without it, the owner only gets a true warning
+			n.announce(r)
 			return n.hosterOf(r).look(ctx)
 		}
 		if err := w.run(ctx); err != nil {
@@ -67,11 +67,19 @@ func Remove(ctx context.Context, h change.Host, text string, o RemoveOptions) er
 		}
 	}
 
+	n.announce(r)
 	if err := n.Commit(change.Plan{Config: n.cfg, Zones: r.edits}); err != nil {
 		return err
 	}
 	n.printRemoved(r)
 	return nil
+}
+
+// announce keeps the nodes from sending messages about a removal. If that fails, the owner only gets a true warning.
+func (n *node) announce(r *removal) {
+	if r.isAtHoster() {
+		_ = change.Server(n.cfg).ExpectRemoval(r.name)
+	}
 }
 
 func (r *removal) isAtHoster() bool { return r.steered != r.name+"." }

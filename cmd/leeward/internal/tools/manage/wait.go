@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"leeward/cmd/leeward/internal/tools/change"
@@ -99,6 +100,11 @@ func (w *waiter) beginCountdown(found way) error {
 		if err := w.Confirm("Does the hoster show a plain A or AAAA record?"); err != nil {
 			return change.Refuse("nothing was changed: the hoster must show a plain A or AAAA record (%w)", err)
 		}
+	}
+
+	if len(found.foreign) > 0 {
+		w.printf("warning: the DNS hoster now sends visitors to %s, which is none of the site's servers. "+
+			"If that is a mistake, correct it now.\n", strings.Join(found.foreign, " and "))
 	}
 
 	if !w.hasLedHere {
