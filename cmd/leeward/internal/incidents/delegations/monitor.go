@@ -340,6 +340,7 @@ func (m *Monitor) record(s subject, r *result) {
 	case mayWake && r.hasOutage() != m.results[s].hasOutage() && !wasSuspect:
 		wait = confirmAfter
 		a.suspect, a.fresh = true, true
+		m.retestZoneOf(s)
 	default:
 		r = m.withFlattening(s, r, now)
 		m.store(s, r)
@@ -352,6 +353,16 @@ func (m *Monitor) record(s subject, r *result) {
 
 	a.due = now.Add(wait)
 	m.noteUntested(s, r.untested, now)
+}
+
+// retestZoneOf asks for a test of the zone of a site's target, if clients did not find it. The advice for the site
+// depends
+// on that. The caller has the lock.
+func (m *Monitor) retestZoneOf(s subject) {
+	zone := m.zoneOf(m.knownTarget(s))
+	if old := m.results[zone]; s.isSite && old != nil && old.stray != 0 {
+		*m.schedule[zone] = appointment{fresh: true, suspect: true}
+	}
 }
 
 // withFlattening returns the result of a site as live if its DNS hoster is known to follow Leeward. The caller has the

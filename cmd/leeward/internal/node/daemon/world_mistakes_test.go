@@ -88,7 +88,13 @@ func (p *publicDNS) publish(text string) {
 func (p *publicDNS) answer(at netip.Addr, query *dns.Msg) *dns.Msg {
 	q, reply := query.Question[0], new(dns.Msg).SetReply(query)
 	if at == addrsOf(resolverHost)[0] {
-		reply.Answer, reply.Rcode = p.resolve(q.Name, q.Qtype, 0, 0)
+		resolver := p
+		if query.CheckingDisabled {
+			resolver = &publicDNS{w: p.w}
+			resolver.zones.Store(p.zones.Load())
+			resolver.ignoresDS.Store(true)
+		}
+		reply.Answer, reply.Rcode = resolver.resolve(q.Name, q.Qtype, 0, 0)
 		return reply
 	}
 	if n := p.w.nodes[hostAt(at)]; n != nil && n.running.Load() != nil {
