@@ -13,21 +13,24 @@ const (
 )
 
 func TestReleasedDetailsHaveCauses(t *testing.T) {
+	atPort := func(cause Cause, port namedPort) Vote { return Vote{Cause: cause}.with(particulars{port: port}) }
 	for detail, want := range map[string]Vote{
 		"":                                       {},
 		"timeout":                                {Cause: CauseTimeout},
-		"192.0.2.1 port 80 unreachable":          {Cause: CauseTimeout},
-		"a.example port 443 seems unreachable":   {Cause: CauseTimeout},
+		"192.0.2.1 port 80 unreachable":          atPort(CauseTimeout, namedPort{"192.0.2.1", 80, false}),
+		"a.example port 443 seems unreachable":   atPort(CauseTimeout, namedPort{"a.example", 443, true}),
 		"no IPv6 route":                          {Cause: CauseNoRoute},
 		"refused by a router, 192.0.2.1":         {Cause: CauseNoRoute},
 		"slow: packets are lost":                 {Cause: CausePacketLoss},
 		overduePage:                              {Cause: CauseOverdue},
 		"slow: over 2s":                          Vote{Cause: CauseSlow}.WithLimit(2 * time.Second),
 		"connection refused":                     {Cause: CauseRefused},
-		"2001:db8::1 port 80 refuses":            {Cause: CauseRefused},
+		"2001:db8::1 port 80 refuses":            atPort(CauseRefused, namedPort{"2001:db8::1", 80, false}),
 		"status 429":                             {Cause: CauseRateLimit, Status: 429},
 		"status 403":                             {Cause: CauseDenied, Status: 403},
 		"certificate from an unknown authority":  {Cause: CauseUnknownIssuer},
+		"a filter sends a challenge":             {Cause: CauseDenied},
+		"certificate of an issuer has expired":   {Cause: CauseUnknownIssuer},
 		"status 502":                             {Cause: CauseWrongAnswer, Status: 502},
 		"certificate has expired":                {Cause: CauseCertificate},
 		"the certificate is not for servers":     {Cause: CauseWrongAnswer},
