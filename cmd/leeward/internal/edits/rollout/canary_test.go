@@ -79,9 +79,9 @@ func TestWatch(t *testing.T) {
 		for second, state := range row.states {
 			l := Look{Node: row.node, Canary: "canary", For: time.Minute, Members: members(state, 2, 0), Now: noon.Add(time.Duration(second+1) * time.Second),
 				Host: func() Host { return row.host }}
-			l.Withdrawn = []Period{{noon, noon.Add(5 * time.Second), "another reason", false}}
+			l.Withdrawn = received(Period{From: noon, To: noon.Add(5 * time.Second), Reason: "another reason"})
 			if row.known {
-				l.Withdrawn = []Period{{noon, noon.Add(7 * time.Second), "canary is dead", false}}
+				l.Withdrawn = received(Period{From: noon, To: noon.Add(7 * time.Second), Reason: "canary is dead"})
 			}
 			bad, still := w.Next(l)
 			if bad != nil {
@@ -328,3 +328,6 @@ func TestAliasesOfCustomers(t *testing.T) {
 		}
 	}
 }
+
+// received returns a period as other nodes get it.
+func received(p Period) []Period { return WithdrawnBy([]cluster.Note{p.Note(noon)}) }

@@ -18,7 +18,7 @@ func at(minutes int) time.Time { return noon.Add(time.Duration(minutes) * time.M
 // The test has the rows of the table above Fate(). The edit is made at noon.
 func TestFate(t *testing.T) {
 	rules := Rules{Wait: 10 * time.Minute}
-	bad := Rules{Wait: 10 * time.Minute, Withdrawn: []Period{{at(-9), at(-8), "", false}, {at(-1), at(0), "", false}}}
+	bad := Rules{Wait: 10 * time.Minute, Withdrawn: []Period{{at(-9), at(-8), "", "", false}, {at(-1), at(0), "", "", false}}}
 	for _, row := range []struct {
 		name          string
 		rules         Rules
@@ -48,7 +48,7 @@ type edit struct {
 
 // Each row has the edits of a zone. It is 12:30, and edits wait for 10 minutes. Those from 12:05 to 12:10 were withdrawn.
 func TestChoose(t *testing.T) {
-	rules := Rules{Wait: 10 * time.Minute, Withdrawn: []Period{{at(5), at(10), "it failed", false}}, Now: at(30)}
+	rules := Rules{Wait: 10 * time.Minute, Withdrawn: []Period{{at(5), at(10), "it failed", "", false}}, Now: at(30)}
 	for _, row := range []struct {
 		name  string
 		edits []edit
@@ -140,7 +140,7 @@ func TestAcceptedLeaveRoom(t *testing.T) {
 	}
 	withdraw := func() {
 		t.Helper()
-		if _, err := node.Put(Period{now, now, "a reason", false}.Note(now)); err != nil {
+		if _, err := node.Put(Period{now, now, "a reason", "", false}.Note(now)); err != nil {
 			t.Error(err)
 		}
 	}

@@ -66,9 +66,9 @@ func TestRemovedZone(t *testing.T) {
 		{"it is accepted", Rules{Wait: 10 * time.Minute, Now: at(21), Accepted: map[zones.Name]time.Time{gone.Origin(): at(21)}}, one, false},
 		{"on the canary", Rules{Canary: true, Now: at(21)}, one, false},
 		{"withdrawn on the canary", Rules{Canary: true, Now: at(25),
-			Withdrawn: []Period{{at(15), at(24), "it failed", false}}}, one, true},
+			Withdrawn: []Period{{at(15), at(24), "it failed", "", false}}}, one, true},
 		{"withdrawn long ago", Rules{Canary: true, Now: at(3000),
-			Withdrawn: []Period{{at(15), at(24), "it failed", false}}}, one, true},
+			Withdrawn: []Period{{at(15), at(24), "it failed", "", false}}}, one, true},
 		{"the zone is back", Rules{Wait: 10 * time.Minute, Now: at(29)}, both, true},
 	} {
 		v, before := NewVersions(slog.New(slog.DiscardHandler)), row.rules

@@ -139,7 +139,7 @@ func allMetrics() []metric {
 		votesNow, membersNow,
 		riskSince, riskDue,
 		probeExpiring, viewAge, beaconCuts, beaconOvertakes, beaconReports, beaconSubnets, beaconShare, beaconBroken,
-		namesNow, ownHealthy, ownDown, overridesNow, drained, leftNow,
+		namesNow, ownHealthy, ownDown, ownRefused, overridesNow, drained, leftNow,
 		zoneSerial, zoneSuccess, zoneExpires, zonesBehind, zonesHeld, zoneLoad,
 		geoSuccess, refusedTotal, droppedMessages, sheetAge, clockSkew, differing,
 		agreementTime, adminRefused, incidentsOpen, reportsRefused, adminExpires, incidentsTold, auditLost, dnstapMessages, dnstapDropped,
