@@ -203,6 +203,7 @@ func TestTrialWaits(t *testing.T) {
 // A note withdraws the same edits on all nodes. Others are ignored.
 func TestNotes(t *testing.T) {
 	p := lastEdits(at(10).Add(time.Millisecond), 5*time.Minute, "ns1 is dead")
+	p.Unwell = "ns1"
 	notes := []cluster.Note{p.Note(at(10)), {Key: "withdrawn 5", Value: []byte("x y z")}, {Key: "withdrawn 6", Value: []byte("1")}, {Key: "other", Value: []byte("1 2 3")}}
 	if n := Expiring([]cluster.Note{notes[0]}, at(60)); len(n) > 0 {
 		t.Errorf("issued again too soon: %+v", n)

@@ -18,7 +18,8 @@ func at(minutes int) time.Time { return noon.Add(time.Duration(minutes) * time.M
 // The test has the rows of the table above Fate(). The edit is made at noon.
 func TestFate(t *testing.T) {
 	rules := Rules{Wait: 10 * time.Minute}
-	bad := Rules{Wait: 10 * time.Minute, Withdrawn: []Period{{at(-9), at(-8), "", "", false}, {at(-1), at(0), "", "", false}}}
+	bad := Rules{Wait: 10 * time.Minute,
+		Withdrawn: []Period{{at(-9), at(-8), "", "", false}, {at(-1), at(0), "", "", false}}}
 	for _, row := range []struct {
 		name          string
 		rules         Rules
