@@ -170,10 +170,7 @@ func canonicalVote(v steering.Vote) steering.Vote {
 	v.Since = v.Since.UTC().Truncate(time.Millisecond)
 	v.Doubt = min(max(v.Doubt, 0), maxDoubt).Truncate(time.Millisecond)
 	v.Detail = util.Truncate(v.Detail, maxDetail)
-	if v.Cause == 0 { // the caller has given only the form that gossip has
-		return v.Typed()
-	}
-	return v
+	return v.Released()
 }
 
 // busiestRegions returns the regions with the highest rates, ordered by number. Only these are sent to other nodes.

@@ -2,6 +2,7 @@ package steering
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -14,7 +15,7 @@ import (
 )
 
 // Decisions use the Cause of a vote, and people read its Detail. Gossip has only the Detail, because released nodes
-// pass on nothing else. So the texts in this file are a format, and only Typed reads them.
+// pass on nothing else. So the texts in this file are a format, and only Typed reads them. Released writes them.
 
 // Cause is the kind of failure that a probe has met. The zero value means none.
 type Cause uint8
@@ -222,6 +223,41 @@ func (v Vote) Typed() Vote {
 		v.Cause = CauseWrongAnswer
 	}
 	return v
+}
+
+// Released returns the vote with a Detail for which Typed finds the same failure. That is its own, unless that has been
+// reworded. Use it on a vote that is stored or sent.
+func (v Vote) Released() Vote {
+	if v.Cause == 0 { // the caller has given only the Detail
+		return v.Typed()
+	}
+	if v.Typed().kind() == v.kind() {
+		return v
+	}
+
+	switch {
+	case v.Status != 0:
+		v.Detail = fmt.Sprint("status ", v.Status)
+	case v.Cause == CauseSlow:
+		v.Detail = slowOver + v.Limit().String()
+	default:
+		v.Detail = releasedDetails[v.Cause]
+	}
+	return v.Typed()
+}
+
+// releasedDetails has a Detail for each cause that needs no number.
+var releasedDetails = map[Cause]string{
+	CauseTimeout:       timedOut,
+	CauseNoRoute:       "no route to host",
+	CausePacketLoss:    slowMark + "packets are lost",
+	CauseOverdue:       slowMark + "no page before the timeout",
+	CauseRefused:       refused,
+	CauseRateLimit:     "status 429",
+	CauseCertificate:   "certificate is invalid",
+	CauseWrongAnswer:   "wrong answer",
+	CauseDenied:        "a filter sends a challenge",
+	CauseUnknownIssuer: "certificate from an unknown authority",
 }
 
 // statusIn returns the number in a detail such as "status 502", or 0.

@@ -107,3 +107,20 @@ func TestMissingVoteImprovesNoVerdict(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestRewordedDetailKeepsItsCause(t *testing.T) {
+	votes := []Vote{{Cause: CauseDenied, Status: 403}, Vote{Cause: CauseSlow}.WithLimit(time.Second)}
+	for _, cause := range telling {
+		if cause != CauseSlow && cause != CauseRateLimit {
+			votes = append(votes, Vote{Cause: cause})
+		}
+	}
+
+	for _, vote := range votes {
+		for _, vote.Detail = range []string{"blocked by a firewall", "a router is slow"} {
+			if got := (Vote{Detail: vote.Released().Detail}).Typed(); got.kind() != vote.kind() {
+				t.Errorf("%+v arrives as %+v", vote, got)
+			}
+		}
+	}
+}

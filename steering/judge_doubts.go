@@ -310,9 +310,12 @@ func doubtRecovery(h *hearing, c Counted) (Counted, bool) {
 }
 
 // defect is a wrong answer that only one observer gets.
-type defect struct{ observer, detail string }
+type defect struct {
+	observer string
+	kind     Vote
+}
 
-func (c Counted) defect() defect { return defect{c.Observer, c.Vote.Detail} }
+func (c Counted) defect() defect { return defect{c.Observer, c.Vote.kind()} }
 
 // defects says when each defect last counted as the observer's own fault. The second stage remembers them.
 type defects map[defect]time.Time

@@ -25,7 +25,7 @@ const maxDetail = 64
 
 // failure says why a probe has not simply passed. The zero value means that it has.
 //
-// Other nodes get only the text. So steering.Vote.Typed must find the other fields in it.
+// Other nodes get only the text, or a plainer one if it does not show the other fields: see steering.Vote.Released.
 type failure struct {
 	cause  steering.Cause
 	status uint16 // the HTTP status that has failed the check; 0: none

@@ -108,6 +108,16 @@ func siteOf(r *Report) (s Site) {
 	return s
 }
 
+// OnService returns the subject of a service. It is a released format, and a part of the keys of notifications.
+// uplink is "" outside all colos.
+func OnService(check, address, uplink string) string {
+	on := "service:" + check + " of " + address
+	if uplink != "" {
+		on += " in " + uplink
+	}
+	return on
+}
+
 // siteOfService reads a name such as "web of 192.0.2.1 in ams/northway". The name of the check may have any words.
 func siteOfService(name string) Site {
 	rest, uplink := cutLast(name, " in ")

@@ -285,7 +285,7 @@ func (p *Proxy) caller(who Caller, h http.Header) (Caller, *denial) {
 	}
 
 	who.Name, who.Way = shorten(h.Get(p.UserHeader)), ByProxy
-	who.token.SHA256 = sha256.Sum256([]byte(who.String()))
+	who.token.SHA256 = sha256.Sum256([]byte("proxy user " + who.Name)) // the histories of zones store this hash
 	usual := ","
 	if strings.HasPrefix(strings.ToLower(p.GroupsHeader), "x-authentik-") {
 		usual = "|"

@@ -118,7 +118,10 @@ func subjectOf(n *steering.Network, s steering.Service) string {
 	if s.ByAddress() {
 		return string(s.Place())
 	}
-	return "service:" + n.Service(s)
+	if s.Uplink == steering.NoUplink {
+		return incident.OnService(s.Check, s.Label(), "")
+	}
+	return incident.OnService(s.Check, s.Label(), n.UplinkName(s.Uplink))
 }
 
 // update finds the present failures. An address that is at risk but keeps its clients is none, unless it

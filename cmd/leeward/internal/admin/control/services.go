@@ -79,11 +79,20 @@ func (c *Control) probeTime(id steering.TargetID) string {
 	return ""
 }
 
+// shownReason omits the doubt about a single node if a witness has removed it. Verdicts keep it for older nodes.
+func shownReason(v *steering.Verdict) string {
+	if v.Witnessed() {
+		return strings.Replace(v.Reason, "; "+steering.OneNode, "", 1)
+	}
+	return v.Reason
+}
+
 func service(n *steering.Network, s *steering.ServiceVerdict, names *dnsserver.ServiceNames) api.Service {
 	shown := api.Service{
 		Check: s.Check, Address: s.Label(), Host: s.Host != "", Source: s.Source(),
 		Colo: n.ColoName(s.Uplink), Upstreams: util.NotNil(n.UpstreamsOf(s.Uplink)),
-		Verdict: s.State, Measured: s.Measured, Reason: s.Reason, Since: s.Since.Truncate(time.Second), Stale: s.Stale,
+		Verdict: s.State, Measured: s.Measured, Reason: shownReason(&s.Verdict),
+		Since: s.Since.Truncate(time.Second), Stale: s.Stale,
 		Names: util.NotNil(names.First), NamesTotal: names.Total, ByAddress: names.ByAddress, Ramp: ramp(s.Ramp), Votes: []api.Vote{},
 		Lossy: s.Lossy, Recovering: s.Recovering(), Slow: s.Slow(), Limited: s.Limited(), Silent: s.Silent(),
 		Inconclusive: s.Inconclusive(),

@@ -171,6 +171,9 @@ const (
 
 // Note returns the note that withdraws the edits of a period.
 func (p Period) Note(now time.Time) cluster.Note {
+	if p.Unwell != "" && unwellIn(p.Reason) != p.Unwell { // it has been reworded
+		p.Reason = p.Unwell + " is " + string(cluster.Dead)
+	}
 	return cluster.Note{Topic: cluster.TopicRollout, Key: "withdrawn " + strconv.FormatInt(p.To.UnixMilli(), 10), Until: now.Add(noteLife),
 		Value: fmt.Appendf(nil, "%d %d %.200s", p.From.UnixMilli(), p.To.UnixMilli(), p.Reason)}
 }
