@@ -173,11 +173,13 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 }
 
 // lacksCertificate reports whether a server has refused a request because it got no client certificate. With TLS 1.3,
-// the alert comes after the handshake. nginx completes any handshake, and answers with status 400.
+// the alert comes after the handshake, and a reset may overtake it. nginx completes any handshake, and answers with
+// status 400.
 func lacksCertificate(err error, status int) bool {
 	return isAlert(err, "remote error: tls: certificate required") ||
 		isAlert(err, "remote error: tls: bad certificate") ||
-		(err != nil && status == http.StatusBadRequest)
+		(err != nil && status == http.StatusBadRequest) ||
+		(status == 0 && errors.Is(err, syscall.ECONNRESET))
 }
 
 // tlsConfig returns the configuration of a connection to addr.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
+	"time"
 
 	"github.com/miekg/dns"
 	"golang.org/x/net/publicsuffix"
@@ -56,9 +58,9 @@ func withBrokenDNSSEC(domain string) *result {
 	return &result{stray: effect.Lost, faults: []fault{f}}
 }
 
-// hasStaleDS reports whether the registry has a DS record for a domain, and the DNS hoster has no key for it. This
-// node's resolver need not validate, but those of most visitors do.
-func (t *test) hasStaleDS(ctx context.Context, domain string) bool {
+// hasBrokenDNSSEC reports whether the registry has a DS record for a domain, and the DNS hoster has no key for it, or
+// only expired signatures of its keys. This node's resolver need not validate, but those of most visitors do.
+func (t *test) hasBrokenDNSSEC(ctx context.Context, domain string) bool {
 	cached := t.resolve(ctx, new(dns.Msg).SetQuestion(domain, dns.TypeDS))
 	if cached == nil || len(recordsOfType[*dns.DS](cached)) == 0 {
 		return false
@@ -68,19 +70,27 @@ func (t *test) hasStaleDS(ctx context.Context, domain string) bool {
 	if hoster.Err != "" {
 		return false
 	}
-	query := new(dns.Msg).SetQuestion(domain, dns.TypeDNSKEY).SetEdns0(1232, false)
+	query := new(dns.Msg).SetQuestion(domain, dns.TypeDNSKEY).SetEdns0(1232, true)
 	query.RecursionDesired = false
 	m := t.exchange(ctx, netip.AddrPortFrom(hoster.Server, 53), query).Msg
 	if m == nil || m.Truncated || !m.Authoritative || m.Rcode != dns.RcodeSuccess {
 		return false
 	}
 
-	keys := recordsOfType[*dns.DNSKEY](m)
-	if len(unmatchedDS(recordsOfType[*dns.DS](cached), keys)) == 0 {
+	keys, signatures := recordsOfType[*dns.DNSKEY](m), recordsOfType[*dns.RRSIG](m)
+	hasExpired := len(signatures) > 0 && !slices.ContainsFunc(signatures, mayBeValid)
+	fails := func(ds []*dns.DS) bool { return len(unmatchedDS(ds, keys)) > 0 || (len(ds) > 0 && hasExpired) }
+	if !fails(recordsOfType[*dns.DS](cached)) {
 		return false
 	}
+
 	present, _ := t.survey(domain).DS(ctx) // none after an error
-	return len(unmatchedDS(present, keys)) > 0
+	return fails(present)
+}
+
+// mayBeValid allows for a clock that is an hour ahead.
+func mayBeValid(signature *dns.RRSIG) bool {
+	return int32(signature.Expiration-uint32(time.Now().Add(-time.Hour).Unix())) >= 0 // RFC 4034, section 3.1.5
 }
 
 func recordsOfType[T dns.RR](m *dns.Msg) (list []T) {

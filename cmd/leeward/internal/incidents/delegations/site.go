@@ -41,9 +41,11 @@ func (t *test) site(ctx context.Context, site, was string) *result {
 		r = v.lost("its DNS hoster flattens a CNAME to %s, which the zone does not have", bare(v.target))
 		r.faults[0].do = "put that name back into the zone. If you have given the site up, add " +
 			r.faults[0].id() + " to incidents.accept"
+	case isDropped && r.stray == effect.Bypassed && t.needsTarget:
+		return &result{untested: "its records have left the zone, and its DNS hoster may still remember an address"}
 	case isDropped && r.stray != 0 && !r.isOurs:
 		return &result{isReleased: true}
-	case (r.live || r.isDirect) && domain != "" && t.zoneOf(domain).name == "" && t.hasStaleDS(ctx, domain):
+	case (r.live || r.isDirect) && domain != "" && t.zoneOf(domain).name == "" && t.hasBrokenDNSSEC(ctx, domain):
 		isOurs := r.live
 		r = withBrokenDNSSEC(domain)
 		r.isOurs = isOurs
@@ -67,18 +69,27 @@ func (t *test) site(ctx context.Context, site, was string) *result {
 func (v *visit) follow(ctx context.Context, chain []string) *result {
 	name := chain[len(chain)-1]
 
+	if len(chain) > zones.MaxChain || slices.Contains(chain[:len(chain)-1], name) {
+		return v.dangles("its CNAME records make a loop, or a chain that is too long")
+	}
+
 	// The zone of the site itself may be a copy that is not in use.
 	zone := v.zoneOf(name)
 	if zone.name != "" && (name != v.site || v.wasLive(zone)) {
-		return v.endsInZone(v.behindAliases(name))
+		alias := v.aliasOf(name)
+		if alias == "" || name == v.target || name == v.site {
+			return v.endsInZone(name, zone)
+		}
+
+		r := v.follow(ctx, append(slices.Clip(chain), alias))
+		r.isOurs = r.isOurs || (r.hasOutage() && v.hasSites[zone.name])
+		return r
 	}
 
 	v.lookups++
 	switch {
 	case v.isPrivate(wire(name)):
 		return &result{untested: "it leads into a private zone"}
-	case len(chain) > zones.MaxChain || slices.Contains(chain[:len(chain)-1], name):
-		return v.dangles("its CNAME records make a loop, or a chain that is too long")
 	case v.lookups > mostLookups:
 		return &result{untested: "it has too many CNAME records"}
 	}
@@ -108,25 +119,7 @@ func (v *visit) follow(ctx context.Context, chain []string) *result {
 
 func hasRecord(a survey.Answer) bool { return a.Alias != "" || len(a.Addrs) > 0 }
 
-// behindAliases follows the CNAME records of the served zones, until it meets the target, or one that leads outside.
-func (v *visit) behindAliases(name string) string {
-	for range zones.MaxChain {
-		found := v.zones.Zone(wire(v.zoneOf(name).name)).Lookup([]byte(wire(name)), dns.TypeA)
-		if name == v.target || found.Kind != zones.CNAME || found.Set.Reach() != nil {
-			break
-		}
-
-		alias := zones.Name(found.Set.RData(0)).Lower().String()
-		if v.zoneOf(alias).name == "" {
-			break
-		}
-		name = alias
-	}
-	return name
-}
-
-func (v *visit) endsInZone(name string) *result {
-	zone := v.zoneOf(name)
+func (v *visit) endsInZone(name string, zone subject) *result {
 	z := v.zones.Zone(wire(zone.name))
 	if z.Unready() != "" {
 		return &result{live: true, target: name}

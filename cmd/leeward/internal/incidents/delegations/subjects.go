@@ -155,7 +155,7 @@ func (p *plan) addressesAt(name string) (addrs []netip.Addr) {
 	}
 
 	for _, qtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
-		set := z.SetAt(owner, qtype)
+		set := setFor(z, owner, qtype)
 		addrs = append(addrs, set.Addrs()...)
 		if set == nil || set.Reach() == nil || set.Reach().Policy() == nil {
 			continue
@@ -170,11 +170,33 @@ func (p *plan) addressesAt(name string) (addrs []netip.Addr) {
 	return addrs
 }
 
+// setFor returns the RRset that answers for a name, which may be that of a wildcard, or nil.
+func setFor(z *zones.Zone, name zones.Name, qtype uint16) *zones.RRset {
+	if found := z.Lookup([]byte(name), qtype); found.Kind == zones.Answer {
+		return found.Set
+	}
+	return z.SetAt(name, qtype)
+}
+
+// aliasOf returns the target of a CNAME record in a served zone, or "". A steered one has no fixed target.
+func (p *plan) aliasOf(name string) string {
+	z := p.zones.Find([]byte(wire(name)), dns.TypeA)
+	if z.Unready() != "" {
+		return ""
+	}
+
+	found := z.Lookup([]byte(wire(name)), dns.TypeA)
+	if found.Kind != zones.CNAME || found.Set.Reach() != nil {
+		return ""
+	}
+	return zones.Name(found.Set.RData(0)).Lower().String()
+}
+
 // isSteered reports whether a name in a served zone has steered addresses.
 func (p *plan) isSteered(name string) bool {
 	z := p.zones.Find([]byte(wire(name)), dns.TypeA)
 	steers := func(qtype uint16) bool {
-		set := z.SetAt(wire(name), qtype)
+		set := setFor(z, wire(name), qtype)
 		return set != nil && set.Reach() != nil
 	}
 	return name != "" && z != nil && (steers(dns.TypeA) || steers(dns.TypeAAAA))

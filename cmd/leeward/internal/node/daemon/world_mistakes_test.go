@@ -135,12 +135,14 @@ func (p *publicDNS) fromZone(origin string, records []dns.RR, reply *dns.Msg) *d
 	reply.Authoritative, reply.Rcode = true, dns.RcodeNameError
 	for _, rr := range util.Filter(records, func(rr dns.RR) bool { return rr.Header().Name == q.Name }) {
 		reply.Rcode = dns.RcodeSuccess
+		signature, _ := rr.(*dns.RRSIG)
+		isAsked := rr.Header().Rrtype == q.Qtype || (signature != nil && signature.TypeCovered == q.Qtype)
 		if cname, is := rr.(*dns.CNAME); is && p.flattens.Load() {
 			reply.Answer, _ = p.resolve(cname.Target, q.Qtype, 0, 0)
 			for _, found := range reply.Answer {
 				found.Header().Name = q.Name
 			}
-		} else if is || rr.Header().Rrtype == q.Qtype {
+		} else if is || isAsked {
 			reply.Answer = append(reply.Answer, dns.Copy(rr))
 		}
 	}
@@ -305,6 +307,18 @@ func mistakes() []mistake {
 			"CNAME to a broken alias", []string{"CNAME www.leeward$", "CNAME old.leeward"},
 			[]string{`\z`, "old CNAME gone\n"}, "gone.leeward.example.com, which the zone does not have",
 		},
+		{
+			"CNAME to a loop in the zone", []string{"CNAME www.leeward$", "CNAME one.leeward"},
+			[]string{`\z`, "one CNAME two\ntwo CNAME one\n"}, "loop.*" + setCNAME,
+		},
+		{
+			"CNAME to an alias of nothing", []string{"CNAME www.leeward$", "CNAME old.leeward"},
+			[]string{`\z`, "old CNAME gone.example.com.\n"}, "gone.example.com, which has no address" + setCNAME,
+		},
+		{
+			"CNAME to a wildcard", []string{"CNAME www.leeward$", "CNAME x.w.leeward"},
+			[]string{`\z`, "*.w A 100.70.0.10\n"}, "100.70.0.10 is none of its servers" + setCNAME,
+		},
 		public("domain deleted at the hoster", " -> restore the domain", `^hoster.*`, ""),
 		public("domain expired", " -> .*renew the domain", `.* example NS.*`, ""),
 		{"records deleted in the zone", nil, []string{`^(_steer.)?www.*`, ""}, " -> put that name back"},
@@ -383,6 +397,25 @@ func TestWorldFindsStaleDSWithoutValidation(t *testing.T) {
 	inPublic(t, publicRecords, func(w *world, p *publicDNS) {
 		p.ignoresDS.Store(true)
 		p.publish(publicRecords + "registry com. example DS 7 13 2 " + strings.Repeat("ab", 32))
+		w.testDelegationsNow()
+		w.expectSoon(100*time.Second, "^warning DOWN: www.example.com .*DNSSEC of example.com is broken")
+	})
+}
+
+func TestWorldFindsExpiredSignaturesWithoutValidation(t *testing.T) {
+	testenv.Long(t)
+	const key = "DNSKEY 257 3 15 AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+	rr, _ := dns.NewRR("example.com. " + key)
+	signed := publicRecords + "registry com. " + rr.(*dns.DNSKEY).ToDS(dns.SHA256).String() +
+		"\nhoster example.com. @ " + key + "\nhoster example.com. @ RRSIG DNSKEY 15 2 60 %d 1 7 example.com. AAAA\n"
+
+	inPublic(t, publicRecords, func(w *world, p *publicDNS) {
+		p.ignoresDS.Store(true)
+		p.publish(fmt.Sprintf(signed, time.Now().Add(time.Hour).Unix()))
+		w.testDelegationsNow()
+		w.expectMessages(time.Minute)
+
+		p.publish(fmt.Sprintf(signed, time.Now().Add(-2*time.Hour).Unix()))
 		w.testDelegationsNow()
 		w.expectSoon(100*time.Second, "^warning DOWN: www.example.com .*DNSSEC of example.com is broken")
 	})
@@ -558,7 +591,10 @@ func TestWorldMissesRecordsOfFlattenedSite(t *testing.T) {
 		w.network.set(failure, false)
 		w.expectSoon(8*time.Minute, "^incident.ended")
 
+		p.publish(edited(publicRecords, "CNAME www.leeward", "A 100.65.0.10")) // the hoster's cache
 		w.editSiteZone(`^(_steer.)?www.*`, "")
+		w.expectMessages(10 * time.Second)
+		p.publish(publicRecords)
 		w.expectSoon(100*time.Second, "^warning DOWN: www.example.com .* -> put that name back")
 
 		w.must(w.nodes["a"].daemon.control.ExpectRemoval("www.example.com"))
