@@ -268,7 +268,8 @@ type mistake struct {
 }
 
 func mistakes() []mistake {
-	const setCNAME, enterNS = " -> .* www.example.com CNAME www.leeward.example.com", " -> .*leeward.example.com NS ns-a"
+	const setCNAME = " -> .* www.example.com CNAME www.leeward.example.com"
+	const enterNS = " -> .*leeward.example.com NS ns-a"
 	const copyAt = "%s leeward.example.com. @ SOA first.com. host 1 1 1 1 60\n" +
 		"%[1]s leeward.example.com. @ NS first.com.\n"
 	public := func(name, repair string, edits ...string) mistake { return mistake{name, edits, nil, repair} }
@@ -558,7 +559,8 @@ func TestWorldKnowsFlatteningFromAddress(t *testing.T) {
 			w.network.set(failure, false)
 			w.expectSoon(8*time.Minute, "^incident.ended")
 		}
-		const notShown = `\AOK: no problems\nwww.example.com is up, but its failover is not tested\n(?s:.*)leeward drill`
+		const notShown = `\AOK: no problems\nwww.example.com is up, but its failover is not tested\n` +
+			`(?s:.*)leeward drill`
 
 		failOver("may be down")
 		w.expectMessages(time.Minute)
