@@ -397,7 +397,7 @@ func (m *Monitor) store(s subject, r *result) {
 
 	// Clients now depend on the zone, so what it lacked earlier in the set-up must not count.
 	zone := m.zoneOf(cmp.Or(r.target, m.knownTarget(s)))
-	isNewlyUsed := r.pointsHere() && before != nil && !before.pointsHere()
+	isNewlyUsed := r.pointsHere() && (before == nil || !before.pointsHere())
 	if old := m.results[zone]; isNewlyUsed && old != nil && old.stray != 0 && !m.wasLive(zone) {
 		delete(m.results, zone)
 		*m.schedule[zone] = appointment{fresh: true}
