@@ -43,11 +43,11 @@ type thisNode string
 //	signs them with other keys                other
 //	has the same records                      same
 //	has any other records                     other
-func (self thisNode) judge(name string, zone *zones.Zone, reply *dns.Msg, err error) api.SigningMember {
+func (n thisNode) judge(name string, zone *zones.Zone, reply *dns.Msg, err error) api.SigningMember {
 	m := api.SigningMember{Name: name, Tags: []uint16{}, State: api.SigningUnknown}
 	if err != nil {
 		m.Problem = "cannot be asked: " + failureText(err)
-		m.Do = fmt.Sprintf("make the DNS port of %s reachable from %s", name, self)
+		m.Do = fmt.Sprintf("make the DNS port of %s reachable from %s", name, n)
 		return m
 	}
 	var keys []string
@@ -61,24 +61,24 @@ func (self thisNode) judge(name string, zone *zones.Zone, reply *dns.Msg, err er
 	case len(keys) == 0 && !hasSOA(reply, zone.Origin()):
 		m.State = api.SigningAbsent
 	case len(signerTags(reply)) == 0:
-		m = self.unsignedMember(m)
+		m = n.unsignedMember(m)
 	case !slices.Equal(signerTags(reply), keySignerTags(zone)):
-		m.State, m.Problem = api.SigningOther, "signs the zone with another key than "+string(self)
+		m.State, m.Problem = api.SigningOther, "signs the zone with another key than "+string(n)
 		m.Do = "put the same zones.signing and secret file on all nodes, then run on each: leeward reload --config-too"
 	case slices.Equal(keys, ownKeys(zone)):
 		m.State = api.SigningSame
 	default:
-		m.State, m.Problem = api.SigningOther, "has other DNSKEY records than "+string(self)
+		m.State, m.Problem = api.SigningOther, "has other DNSKEY records than "+string(n)
 		m.Do = "put the same zones.signing, keys and zone file on all nodes, then run on each: leeward reload --config-too"
 	}
 	return m
 }
 
 // unsignedMember returns a member with the state of one that does not sign the zone.
-func (self thisNode) unsignedMember(m api.SigningMember) api.SigningMember {
+func (n thisNode) unsignedMember(m api.SigningMember) api.SigningMember {
 	m.State, m.Problem = api.SigningUnsigned, "does not sign the zone"
 	m.Do = fmt.Sprintf("give %s the same zones.signing and secret file as %s, for example with leeward sync "+
-		"there; first upgrade it if it runs an older release", m.Name, self)
+		"there; first upgrade it if it runs an older release", m.Name, n)
 	return m
 }
 
