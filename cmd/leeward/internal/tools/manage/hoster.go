@@ -19,9 +19,10 @@ import (
 
 // Limits of one look, because the names and servers come from outside.
 const (
-	mostReferrals = 4
-	mostHosts     = 13
-	mostAddresses = 4 // of one host
+	mostReferrals  = 4
+	mostHosts      = 13
+	mostAddresses  = 4 // of one host
+	mostRegistries = 2 // servers of the zone above the hoster's
 )
 
 // hoster asks the servers of a site's DNS hoster. Names have a final dot.
@@ -73,6 +74,9 @@ func (h hoster) look(ctx context.Context) (w way) {
 func (h hoster) recordsOf(ctx context.Context, name string, w *way) (records []dns.RR) {
 	servers, why := h.serversAbove(ctx, name)
 	w.untested = cmp.Or(w.untested, why)
+	if len(servers) > 0 {
+		servers = append(servers, h.registeredFor(ctx, dns.CanonicalName(servers[0].Hdr.Name))...)
+	}
 
 	for step := 0; len(servers) > 0; step++ {
 		hosts := distinct(util.Map(servers, func(ns *dns.NS) string { return dns.CanonicalName(ns.Ns) }))
@@ -111,6 +115,22 @@ func (h hoster) serversAbove(ctx context.Context, name string) ([]*dns.NS, strin
 		}
 	}
 	return nil, "no resolver gives the name servers of " + bare(name)
+}
+
+// registeredFor returns the NS records with which the zone above refers resolvers to a zone. The owner enters them at
+// the registrar, so they may name servers that the zone itself does not.
+func (h hoster) registeredFor(ctx context.Context, zone string) []*dns.NS {
+	if dns.CountLabel(zone) < 2 {
+		return nil
+	}
+
+	above, _ := h.serversAbove(ctx, zone) // without any, nothing is added
+	for _, ns := range above[:min(len(above), mostRegistries)] {
+		if a := h.askHost(ctx, dns.CanonicalName(ns.Ns), zone); a.untested == "" {
+			return a.referral
+		}
+	}
+	return nil
 }
 
 // resolve returns the first useful response of a resolver, or nil.

@@ -16,10 +16,13 @@ import (
 )
 
 // internet has a resolver at 192.0.2.53, and the name servers a and b of example.com at 192.0.2.1 and 192.0.2.2.
-// Leeward is at 192.0.2.10. records returns what a server has, or "silent", "refused" or "lame".
+// Only the registry at 192.0.2.54 names b. Leeward is at 192.0.2.10. records returns what a server has, or
+// "silent", "refused" or "lame".
 func internet(t *testing.T, records func(server int) string) *survey.Survey {
-	const known = "example.com. NS a.example.net.|example.com. NS b.example.net.|a.example.net. A 192.0.2.1|" +
-		"b.example.net. A 192.0.2.2|b.example.net. AAAA 2001:db8::ff|node.example.net. A 192.0.2.10"
+	const known = "example.com. NS a.example.net.|com. NS registry.example.net.|a.example.net. A 192.0.2.1|" +
+		"b.example.net. A 192.0.2.2|b.example.net. AAAA 2001:db8::ff|node.example.net. A 192.0.2.10|" +
+		"registry.example.net. A 192.0.2.54"
+	registry := netip.MustParseAddrPort("192.0.2.54:53")
 	resolver := netip.MustParseAddrPort("192.0.2.53:53")
 
 	exchange := func(_ context.Context, to netip.AddrPort, query *dns.Msg) delegation.Reply {
@@ -27,7 +30,9 @@ func internet(t *testing.T, records func(server int) string) *survey.Survey {
 		if to.Addr().Is6() {
 			return delegation.Reply{Err: "no route"}
 		}
-		if to != resolver {
+		if to == registry {
+			text = "@ NS a.example.net.|@ NS b.example.net."
+		} else if to != resolver {
 			m.Authoritative, text = true, records(int(to.Addr().As4()[3])-1)
 		}
 
