@@ -206,7 +206,7 @@ func (m *move) init(t *testing.T, name string, flags ...string) (steps string, s
 		stops = append(stops, background(t, m.hosts[row[2]], m.leeward(row[2], "serve")))
 	}
 
-	m.says(t, "status", `(?s)\A(OK: no problems|No problem found).*ns1 .* alive .*ns2 .* alive `)
+	m.says(t, "status", `(?s)\ANo problem found.*ns1 .* alive .*ns2 .* alive `)
 	return steps, func() {
 		for _, stop := range stops {
 			stop()

@@ -393,6 +393,24 @@ func TestWorldWarnsOfMistakeInNewName(t *testing.T) {
 	})
 }
 
+// The owner delegates the zone, and adds a site before the nodes have tested the zone again.
+func TestWorldForgetsOldFaultOfZoneForNewSite(t *testing.T) {
+	testenv.Long(t)
+	direct := edited(publicRecords, "CNAME www.leeward", "A 100.65.0.10")
+	inPublic(t, edited(direct, `.*leeward.*`, ""), func(w *world, p *publicDNS) {
+		w.testDelegationsNow()
+		w.expectMessages(5 * time.Second)
+
+		p.publish(direct + "hoster example.com. shop CNAME shop.leeward\n")
+		w.editSiteZone(`^(_steer.)?www(.*)`, "$0\n${1}shop$2", `^(_steer.shop.*)www.example`, "${1}shop.example")
+		for range 30 {
+			w.expectMessages(time.Second)
+			w.expectStatus("DOWN", false)
+		}
+		w.expectStatus("shop.example.com is up", true)
+	})
+}
+
 func TestWorldFindsStaleDSWithoutValidation(t *testing.T) {
 	testenv.Long(t)
 	inPublic(t, publicRecords, func(w *world, p *publicDNS) {
