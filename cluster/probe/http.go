@@ -172,14 +172,16 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 	return err
 }
 
-// lacksCertificate reports whether a server has refused a request because it got no client certificate. With TLS 1.3,
-// the alert comes after the handshake, and a reset may overtake it. nginx completes any handshake, and answers with
-// status 400.
+// lacksCertificate reports whether a server has refused a request because it got no client certificate.
 func lacksCertificate(err error, status int) bool {
-	return isAlert(err, "remote error: tls: certificate required") ||
-		isAlert(err, "remote error: tls: bad certificate") ||
-		(err != nil && status == http.StatusBadRequest) ||
-		(status == 0 && errors.Is(err, syscall.ECONNRESET))
+	switch {
+	case isAlert(err, "remote error: tls: certificate required"), isAlert(err, "remote error: tls: bad certificate"):
+		return true
+	case status == http.StatusBadRequest: // nginx completes any handshake, and then answers with this status
+		return err != nil
+	default: // with TLS 1.3, the alert comes after the handshake, and a reset may overtake it
+		return status == 0 && errors.Is(err, syscall.ECONNRESET)
+	}
 }
 
 // tlsConfig returns the configuration of a connection to addr.

@@ -179,7 +179,8 @@ func (s *Survey) withRegistered(ctx context.Context, own servers, zone string) s
 	return func(yield func(netip.AddrPort) bool) {
 		seen := map[netip.AddrPort]bool{}
 		for server := range own {
-			if seen[server] = true; !yield(server) {
+			seen[server] = true
+			if !yield(server) {
 				return
 			}
 		}

@@ -23,8 +23,8 @@ type DrainRequest struct {
 	Ahead bool `json:"ahead,omitempty"` // the target is an address that no name has yet
 }
 
-// DrillReason is the reason of the drains that leeward drill orders. It is all that marks them, because older nodes
-// pass on no other field. Such a drain is not notified, because the drill sends its own message.
+// DrillReason marks the drains that leeward drill orders. It is a released value: older nodes compare it, and pass on
+// no other field. Such a drain is not notified, because the drill sends its own message.
 const DrillReason = "a test by leeward drill"
 
 // IsDrill reports whether a drain with this reason is that of a drill.

@@ -529,8 +529,11 @@ func (r *Report) At(places []steering.Place, anyFailed bool, before time.Time) *
 	has := r.usesAny(places)
 	recent := func(run steering.Run) bool { return !view.Verdicts.OfService(run.Service()).DownBefore(before) }
 	return r.among(func(g group) bool {
-		return !g.isLostOnTheWay() && (has(g) || anyFailed && slices.ContainsFunc(g.absent, target.failed)) &&
-			(g.level != api.EffectDown || slices.ContainsFunc(cmp.Or(g.A, g.AAAA).Runs(), recent))
+		isConcerned := has(g) || (anyFailed && slices.ContainsFunc(g.absent, target.failed))
+		if !isConcerned || g.isLostOnTheWay() {
+			return false
+		}
+		return g.level != api.EffectDown || slices.ContainsFunc(cmp.Or(g.A, g.AAAA).Runs(), recent)
 	})
 }
 

@@ -12,8 +12,8 @@ import (
 	"leeward/steering/incident"
 )
 
-// One failure gets one message. trouble.Explains decides what is the cause of what. This file finds the troubles that
-// were there at the same time, and asks it.
+// One failure gets one message. This file finds troubles that overlap in time, and asks trouble.Explains whether one
+// has caused the other.
 
 // troubleOf returns the trouble that an event reports. The kind is empty if such an event can explain nothing.
 func troubleOf(e *incident.Event) trouble.Trouble {

@@ -356,8 +356,7 @@ func (m *Monitor) record(s subject, r *result) {
 }
 
 // retestZoneOf asks for a test of the zone of a site's target, if clients did not find it. The advice for the site
-// depends
-// on that. The caller has the lock.
+// depends on that. The caller has the lock.
 func (m *Monitor) retestZoneOf(s subject) {
 	zone := m.zoneOf(m.knownTarget(s))
 	if old := m.results[zone]; s.isSite && old != nil && old.stray != 0 {

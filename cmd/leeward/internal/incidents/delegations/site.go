@@ -36,7 +36,10 @@ func (t *test) site(ctx context.Context, site, was string) *result {
 	r := v.follow(ctx, []string{site})
 
 	isDropped := t.steered[site] == nil
-	switch domain := domainOf(site); {
+	resolves := r.live || r.isDirect
+	domain := domainOf(site)
+	isAtHoster := domain != "" && t.zoneOf(domain).name == ""
+	switch {
 	case isDropped && r.stray == effect.Lost && t.needsTarget:
 		r = v.lost("its DNS hoster flattens a CNAME to %s, which the zone does not have", bare(v.target))
 		r.faults[0].do = "put that name back into the zone. If you have given the site up, add " +
@@ -45,7 +48,7 @@ func (t *test) site(ctx context.Context, site, was string) *result {
 		return &result{untested: "its records have left the zone, and its DNS hoster may still remember an address"}
 	case isDropped && r.stray != 0 && !r.isOurs:
 		return &result{isReleased: true}
-	case (r.live || r.isDirect) && domain != "" && t.zoneOf(domain).name == "" && t.hasBrokenDNSSEC(ctx, domain):
+	case resolves && isAtHoster && t.hasBrokenDNSSEC(ctx, domain):
 		isOurs := r.live
 		r = withBrokenDNSSEC(domain)
 		r.isOurs = isOurs

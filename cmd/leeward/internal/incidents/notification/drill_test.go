@@ -19,6 +19,7 @@ func TestDrillsAreSkipped(t *testing.T) {
 		want         []string
 	}{
 		{"drill", api.DrillReason, "", nil},
+		{"drill of release 0.6", "a test by leeward drill", "", nil},
 		{"other drain", "weekly drill", "", []string{"open maintenance", "ended "}},
 		{"failure in a drill", api.DrillReason, api.EffectMoved, []string{"open moved", "ended "}},
 		{"outage in a drill", api.DrillReason, api.EffectDown, []string{"open down", "ended "}},
