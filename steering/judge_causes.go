@@ -11,6 +11,7 @@ import (
 	"time"
 	"unique"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -127,7 +128,7 @@ func (v Vote) lossDetail() string { return strings.TrimPrefix(v.Detail, slowMark
 const (
 	timedOut   = "timeout"
 	refused    = "connection refused"
-	slowMark   = "slow: "
+	slowMark   = release.SlowMark
 	slowOver   = slowMark + "over "
 	probesFail = slowMark + "many probes fail"
 

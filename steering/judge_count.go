@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -193,7 +194,7 @@ func (c *count) cause(words func(Vote) string) string {
 // withCount adds to a result which of the voting nodes report it; none means all. Long names are cut to fit a report.
 func withCount(result string, by []Counted, of int) string {
 	if of == 1 {
-		return result + " (seen by one node)"
+		return result + release.SeenByOneNode
 	} else if len(by) == 0 || len(by) == of {
 		return fmt.Sprintf("%s (%d of %d nodes)", result, of, of)
 	}

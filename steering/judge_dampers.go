@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -434,7 +435,7 @@ func (v *Verdict) keep(before *Verdict) {
 	v.Reason = "kept: changed too often; " + v.Reason
 	if before.byOneNode && !v.byOneNode {
 		v.byOneNode = true
-		v.Reason += "; " + OneNode
+		v.Reason += release.OneNodeDoubt
 	}
 }
 

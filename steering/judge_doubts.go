@@ -239,6 +239,7 @@ func doubtMutualLoss(h *hearing, c Counted) (Counted, bool) {
 
 	c.doubted, c.explained = true, c.Vote.isLosing()
 	c.Doubt = fmt.Sprintf("packets are lost between nodes %s and %s", min(c.Observer, h.host), max(c.Observer, h.host))
+	c.suspects = [2]string{min(c.Observer, h.host), max(c.Observer, h.host)}
 	return c, true
 }
 
@@ -291,7 +292,7 @@ func keepMutualLoss(h *hearing, c Counted) (Counted, bool) {
 	}
 
 	c.doubted, c.explained = true, true
-	c.Doubt = old.Doubt
+	c.Doubt, c.suspects = old.Doubt, old.suspects
 	return c, true
 }
 
@@ -361,6 +362,7 @@ func doubtWrongAnswer(h *hearing, c Counted) (Counted, bool) {
 	c.provesDefect = c.wasDefect || h.anyGetsPages(answer.Cause)
 	c.doubted, c.explained = true, c.provesDefect || h.awaitsProof(c)
 	c.Doubt = fmt.Sprintf("only node %s gets %q", c.Observer, answer.Detail)
+	c.suspects = [2]string{c.Observer}
 	return c, true
 }
 
@@ -512,6 +514,6 @@ func keepDoubt(h *hearing, c Counted) (Counted, bool) {
 		h.clock.isOlder(c.Vote.Since, h.Stale)
 
 	c.doubted, c.explained = true, old.explained
-	c.Doubt, c.doubtedAt = old.Doubt, old.doubtedAt
+	c.Doubt, c.suspects, c.doubtedAt = old.Doubt, old.suspects, old.doubtedAt
 	return c, !old.Blind && (staysLossy || staysDown)
 }

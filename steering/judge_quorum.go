@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -192,7 +193,7 @@ func (c counter) judgeTarget(t *targetVotes, was targetHistory) targetVerdict {
 	if isSilent && t.outside && hasOneAccuser {
 		found.byOneNode = true
 		found.witnessed = found.state == Down && len(t.used) == 1 && c.lines.of(t.used[0].Observer, t.target).clean
-		found.reason += "; " + OneNode
+		found.reason += release.OneNodeDoubt
 	} else if isSilent && len(down.groups) == 1 {
 		found.reason += "; " + oneGroup
 	}
@@ -234,7 +235,7 @@ func (c counter) describeLeftOut(t *targetVotes) (text string) {
 }
 
 // OneNode appears in a verdict's reason if only one node reports that the target is silent.
-const OneNode = "one node cannot tell whether the server or the way to it fails"
+const OneNode = release.OneNode
 
 const oneGroup = "one provider group cannot tell whether the colo or its own upstream fails"
 

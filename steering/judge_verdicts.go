@@ -137,12 +137,20 @@ type Counted struct {
 	wasLossy   bool // it is lossy, or has just been
 	fromItself bool // the observer runs on the host of the target
 
+	suspects [2]string // the nodes that Doubt names, in order
+
 	wasDefect     bool // its answer was known as a defect of the observer when the vote was weighed
 	provesDefect  bool // it shows that the answer is one
 	refutesDefect bool // it shows that the answer is none
 
 	doubtedAt time.Time // when there was last evidence for doubted
 	refuted   VoteState // in which other nodes have shown it to be the fault of its path; VoteUp: none
+}
+
+// SameDoubt reports whether two votes with a Doubt point to one fault: of the same path, or of the same observer.
+func (c Counted) SameDoubt(other Counted) bool {
+	isOfObserver := c.suspects == [2]string{c.Observer}
+	return c.suspects == other.suspects && (!isOfObserver || c.Vote.kind() == other.Vote.kind())
 }
 
 func (c Counted) awaitsPage() bool { return c.Vote.Cause == CauseOverdue }

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"leeward/steering"
+	"leeward/internal/release"
 )
 
 // Subjects are text, in a form that all releases share, and older releases report only the words of a reason. This file
@@ -49,17 +49,14 @@ func newEvent(r Report, from string) Event {
 	return e
 }
 
-// slowMark is in the reason for a slow server. Older releases look for it.
-const slowMark = "slow: "
-
 // readReason returns what the reason in a report of an older release says.
 func readReason(reason string) (signs Signs, server string) {
 	for words, sign := range map[string]Signs{
 		"timeout":        Silent,
 		"unreachable":    Silent,
 		" route":         Silent,
-		slowMark:         Slow,
-		steering.OneNode: OneNode,
+		release.SlowMark: Slow,
+		release.OneNode:  OneNode,
 	} {
 		if strings.Contains(reason, words) {
 			signs |= sign
@@ -78,13 +75,13 @@ func readReason(reason string) (signs Signs, server string) {
 func (e Event) reasonInTitle(withoutDoubt bool) string {
 	reason := e.Reason
 	if e.slow {
-		reason = strings.Replace(reason, slowMark, "", 1)
+		reason = strings.Replace(reason, release.SlowMark, "", 1)
 	}
 	if e.OneNode {
-		reason = strings.Replace(reason, " (seen by one node)", "", 1)
+		reason = strings.Replace(reason, release.SeenByOneNode, "", 1)
 	}
 	if e.OneNode && withoutDoubt {
-		reason = strings.Replace(reason, "; "+steering.OneNode, "", 1)
+		reason = strings.Replace(reason, release.OneNodeDoubt, "", 1)
 	}
 	return reason
 }

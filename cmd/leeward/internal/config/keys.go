@@ -23,12 +23,14 @@ type key struct {
 	defaultWords  string // default in words for the documentation, if fallback cannot express it
 	flag          string // command-line flag that sets the key
 	description   string // one line of Markdown for the documentation; links are relative to docs
+	sameAs        string // path of the key whose description applies; "": none
 }
 
 // sameAs documents each key as "as GROUP.KEY", which refers to the key with the same name in another group.
 func sameAs(path string, keys []key) []key {
 	for i := range keys {
-		keys[i].description = "as `" + path + "." + keys[i].name + "`"
+		keys[i].sameAs = path + "." + keys[i].name
+		keys[i].description = "as `" + keys[i].sameAs + "`"
 	}
 	return keys
 }

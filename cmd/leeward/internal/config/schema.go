@@ -107,10 +107,10 @@ func (k key) help() string {
 // meaning returns the description of the key, or that of the key to which sameAs refers.
 func (k key) meaning() string {
 	meaning := k.description
-	if other, refers := strings.CutPrefix(meaning, "as `"); refers {
-		walkKeys(keys(), "", func(path string, k key) {
-			if path+"`" == other {
-				meaning = k.description
+	if k.sameAs != "" {
+		walkKeys(keys(), "", func(path string, other key) {
+			if path == k.sameAs {
+				meaning = other.description
 			}
 		})
 	}

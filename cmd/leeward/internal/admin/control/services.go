@@ -9,6 +9,7 @@ import (
 
 	"leeward/cmd/leeward/internal/api"
 	"leeward/dnsserver"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -82,7 +83,7 @@ func (c *Control) probeTime(id steering.TargetID) string {
 // shownReason omits the doubt about a single node if a witness has removed it. Verdicts keep it for older nodes.
 func shownReason(v *steering.Verdict) string {
 	if v.Witnessed() {
-		return strings.Replace(v.Reason, "; "+steering.OneNode, "", 1)
+		return strings.Replace(v.Reason, release.OneNodeDoubt, "", 1)
 	}
 	return v.Reason
 }

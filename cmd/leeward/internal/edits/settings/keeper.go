@@ -173,7 +173,7 @@ func (k *Keeper) apply(next *Settings) (text string, err error) {
 	}
 	restart := strings.Join(parts, ", ")
 	k.Logger.Info("configuration applied", "network", next.Digest, "needs_restart", restart)
-	if restart != "" {
+	if restart != "" { // both results are released words: see admin.convertReload
 		return "taken up, but for what needs a restart: " + restart, nil
 	}
 	return "taken up", nil

@@ -232,15 +232,17 @@ func reportUnwatched(f *api.Findings, v *steering.Verdicts, since time.Time) {
 
 // reportDoubts reports the faults of nodes, and of the paths between them, for which no server is blamed.
 func (m *Monitor) reportDoubts(f *api.Findings, v *steering.Verdicts) {
-	var reported []string
+	var reported []steering.Counted
 	report := func(verdict *steering.Verdict) {
 		for _, c := range verdict.Votes {
 			worksAgain := c.Vote.Cause == 0 && c.Vote.State != steering.VoteUp
-			if c.Doubt == "" || worksAgain || verdict.Measured != steering.Up || slices.Contains(reported, c.Doubt) {
+			isKnown := slices.ContainsFunc(reported, c.SameDoubt)
+			if c.Doubt == "" || worksAgain || verdict.Measured != steering.Up || isKnown {
 				continue
 			}
 
-			switch reported = append(reported, c.Doubt); {
+			reported = append(reported, c)
+			switch {
 			case c.Vote.Silent(), c.Vote.Cause == 0:
 				f.Add(trouble.LineInDoubt, c.Observer,
 					"%s; they cannot tell whose line it is, so no client is moved", c.Doubt).

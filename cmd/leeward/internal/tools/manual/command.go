@@ -90,13 +90,10 @@ func (p *page) options(cmd *cobra.Command) {
 	})
 }
 
-// defaultOf describes the default of a flag. It returns "" if the default is empty, or if the usage text already names it.
+// defaultOf describes the default of a flag. It returns "" if the default is empty.
 func defaultOf(f *pflag.Flag) string {
 	switch f.DefValue {
 	case "", "0", "false", "[]", "0s":
-		return ""
-	}
-	if strings.Contains(f.Usage, "(default") {
 		return ""
 	}
 	return fmt.Sprintf(" (default %s)", f.DefValue)

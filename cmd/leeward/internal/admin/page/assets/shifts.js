@@ -15,13 +15,9 @@ export const shiftsCard = (shifts, title = 'Where clients went') => shifts?.leng
     shifts.length > maxShifts && below('The clients of further names have moved, too.'),
     below(h('a', { href: 'https://db-ip.com', rel: 'noreferrer' }, 'IP Geolocation by DB-IP')))
 
-// gainsCard shows the clients that a colo got from others.
+// gainsCard shows the clients that a colo got from others, with all moves of their names.
 export function gainsCard(shifts = [], colo) {
-  const here = shifts.map(s => ({
-    ...s,
-    gains: s.gains.filter(g => g.target === colo),
-    moves: s.moves.filter(m => m.to.split(/[+ ]/).includes(colo)),
-  }))
+  const here = shifts.map(s => ({ ...s, gains: s.gains.filter(g => g.target === colo) }))
   return shiftsCard(here.filter(s => s.gains.length > 0), 'Clients from other colos')
 }
 

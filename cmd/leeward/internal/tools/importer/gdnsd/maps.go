@@ -19,6 +19,7 @@ import (
 // geoMap is a map of the plugin geoip, which orders datacenters by the location of clients.
 type geoMap struct {
 	source
+	key          string                        // its name in the file
 	all          []string                      // datacenters
 	order        []string                      // default order
 	nearestFirst bool                          // the default is the nearest datacenter, whatever the order
@@ -73,7 +74,7 @@ func (c *config) readMaps() error {
 
 func (c *config) readMap(p pair) (*geoMap, error) {
 	v := p.value
-	m := &geoMap{source: source{reference: p.at, name: "map " + p.key, value: v},
+	m := &geoMap{source: source{reference: p.at, name: "map " + p.key, value: v}, key: p.key,
 		coords: map[string]*steering.Location{}, colos: map[string]string{}}
 	if err := v.only(m.name, "geoip2_db", "datacenters", "ignore_ecs", "nets", "map", "auto_dc_coords", "auto_dc_limit"); err != nil {
 		return nil, err
@@ -200,7 +201,7 @@ func (c *config) tellApart(maps []*geoMap) {
 		for _, dc := range m.all {
 			if filed && (m.inNetsFile || m.nearestFirst) {
 				if taken[dc] {
-					m.colos[dc] = dc + "-" + strings.TrimPrefix(m.name, "map ")
+					m.colos[dc] = dc + "-" + m.key
 					c.site.Colos = append(c.site.Colos, importer.Colo{Name: m.colos[dc], Place: dc})
 				}
 				taken[dc] = true
