@@ -49,4 +49,7 @@
 //
 // The gossip key keeps outsiders out, but does not protect nodes from each other: any holder of the key can send in the
 // name of any node. To change keys without a gap, nodes encrypt with the next key only when all nodes can decrypt it.
+//
+// So only a new key keeps a removed server out. Until then, its addresses are barred. Afterwards its key opens only an
+// Inquiry, by which it learns that it was removed.
 package cluster

@@ -52,7 +52,10 @@ type Node struct {
 	streams       *acceptor
 	dnsStreams    *acceptor
 	setupStreams  *acceptor
-	callbacks     sync.Map // *acceptor, by memberAddr; see DialDNS
+	inquiries     *acceptor
+	removed       removedServers
+	holdsKey      atomic.Bool // see SetRemoved
+	callbacks     sync.Map    // *acceptor, by memberAddr; see DialDNS
 	ledger        *ledgerSync
 	bulletins     *bulletins
 	sumsOut       chan [][]byte             // one slot
@@ -88,6 +91,7 @@ func New(o Options) (*Node, error) {
 		streams:       newAcceptor(o.Name),
 		dnsStreams:    newAcceptor(o.Name),
 		setupStreams:  newAcceptor(o.Name),
+		inquiries:     newAcceptor(o.Name),
 		ledger:        newLedgerSync(o.Name, o.Ledger),
 		bulletins:     newBulletins(o.Name),
 		sumsOut:       make(chan [][]byte, 1),
@@ -118,6 +122,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.streams.Close()
 	defer n.dnsStreams.Close()
 	defer n.setupStreams.Close()
+	defer n.inquiries.Close()
 	if n.options.isStandalone() {
 		close(n.ready)
 		<-ctx.Done()

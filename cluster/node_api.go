@@ -279,8 +279,10 @@ func (n *Node) SetKeys(current, next []byte) error {
 // the same key get the same secret for a purpose. Without a key, Derive returns none.
 //
 // A secret reveals nothing about the key or about secrets for other purposes (HKDF, RFC 5869).
-func (n *Node) Derive(purpose string) (secrets [][]byte) {
-	for _, key := range n.keys.keys() {
+func (n *Node) Derive(purpose string) (secrets [][]byte) { return derive(n.keys.keys(), purpose) }
+
+func derive(keys [][]byte, purpose string) (secrets [][]byte) {
+	for _, key := range keys {
 		secret, err := hkdf.Key(sha256.New, key, nil, "leeward "+purpose, sha256.Size)
 		if err != nil {
 			panic(err) // fails only for more output than the hash allows

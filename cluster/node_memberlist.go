@@ -128,12 +128,18 @@ func (n *Node) memberAlive(node *memberlist.Node) {
 	n.facts.memberAlive(node.Name, addrPort(node.Addr, node.Port), m, n.now())
 }
 
-// NotifyAlive refuses new members when the member table is full, because memberlist itself has no limit.
+// NotifyAlive refuses a removed server, of which other members may still tell. It also refuses new members when the
+// member table is full, because memberlist itself has no limit.
 func (d delegate) NotifyAlive(node *memberlist.Node) error {
-	if node.Name == d.n.options.Name || d.n.facts.hasCapacity(node.Name, d.n.now()) {
+	switch {
+	case node.Name == d.n.options.Name:
 		return nil
+	case d.n.removed.bars(addrPort(node.Addr, node.Port).Addr()):
+		return errRemoved
+	case !d.n.facts.hasCapacity(node.Name, d.n.now()):
+		return errTooManyMembers
 	}
-	return errTooManyMembers
+	return nil
 }
 
 var errTooManyMembers = errors.New("the cluster has too many members")
@@ -178,6 +184,7 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 // listen opens the node's transport, and returns it with the addresses at which peers reach this node.
 func (n *Node) listen(ctx context.Context) (*multipath, []netip.AddrPort, error) {
 	g := newGate(n.options.Allow, len(n.options.Keys) > 0, &n.refused)
+	g.removed = &n.removed
 	t, err := n.options.open(ctx, n.options.Listen, g, n.options.Sockets)
 	if err != nil {
 		return nil, nil, n.listenError(err)

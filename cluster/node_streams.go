@@ -23,6 +23,7 @@ import (
 
 	"leeward/internal/release"
 	"leeward/internal/util"
+	"leeward/internal/virtual"
 )
 
 // dialTimeout limits Dial if its context does not.
@@ -65,7 +66,7 @@ func (n *Node) DialDNS(ctx context.Context, member string) (net.Conn, error) {
 			conn.Close()
 		}
 		s.SetDeadline(time.Time{})
-		if conn, err = n.greet(ctx, s.Conn, member); err != nil {
+		if conn, err = greet(ctx, s.Conn, n.streams.self, member); err != nil {
 			s.Close()
 		}
 	}
@@ -91,34 +92,58 @@ func (n *Node) DialDNSAt(ctx context.Context, member string, addr netip.AddrPort
 // its release has no such streams, the error wraps errors.ErrUnsupported.
 func (n *Node) DialSetupAt(ctx context.Context, member string, addr netip.AddrPort) (net.Conn, error) {
 	s, err := n.dialAt(ctx, member, addr, forSetup)
-	if err == nil {
-		return tcpStream{s.Conn, member}, nil
+	if err != nil {
+		return nil, asUnsupported(err)
 	}
-
-	// crypto/tls exports no type for the peer's refusal.
-	if strings.HasSuffix(err.Error(), "remote error: tls: no application protocol") {
-		return nil, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
-	}
-	return nil, err
+	return tcpStream{s.Conn, member}, nil
 }
 
-// dialAt opens a stream without gossip. It sends from an advertised address, because the member may admit no other.
+// asUnsupported wraps errors.ErrUnsupported if an error says that the peer does not know the protocol of a stream.
+func asUnsupported(err error) error {
+	// crypto/tls exports no type for the peer's refusal.
+	if strings.HasSuffix(err.Error(), "remote error: tls: no application protocol") {
+		return fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
+	}
+	return err
+}
+
+// dialAt opens a stream without gossip. The member may have gone on to the next key.
 func (n *Node) dialAt(ctx context.Context, member string, addr netip.AddrPort, protocol string) (*memberStream, error) {
+	to := streamTo{self: n.streams.self, member: member, from: n.options.Advertise, addr: addr}
+	to.config = n.tlsConfig(protocol)
+	s, err := to.open(ctx)
+	if errors.Is(err, errOtherKey) && n.options.Next != nil {
+		to.config = tlsConfigOf([][]byte{n.options.Next}, protocol)
+		return to.open(ctx)
+	}
+	return s, err
+}
+
+// streamTo describes a stream that does not use the transport.
+type streamTo struct {
+	self   memberAddr
+	member string           // "": any
+	from   []netip.AddrPort // advertised addresses; the member may admit no other
+	addr   netip.AddrPort
+	config *tls.Config
+}
+
+func (to streamTo) open(ctx context.Context) (*memberStream, error) {
 	ctx, stop := context.WithTimeout(ctx, dialTimeout)
 	defer stop()
 
 	dialer := net.Dialer{Timeout: dialTimeout / 2}
-	for _, own := range slices.Backward(n.options.Advertise) {
-		if own.Addr().Is4() == addr.Addr().Is4() && util.CanSendFrom(own.Addr()) {
+	for _, own := range slices.Backward(to.from) {
+		if own.Addr().Is4() == to.addr.Addr().Is4() && util.CanSendFrom(own.Addr()) {
 			dialer.LocalAddr = &net.TCPAddr{IP: own.Addr().AsSlice()}
 		}
 	}
 
-	conn, err := dialer.DialContext(ctx, "tcp", addr.String())
+	conn, err := virtual.Dial(ctx, &dialer, "tcp", to.addr.String())
 	if err != nil {
 		return nil, err
 	}
-	s, err := n.greet(ctx, tls.Client(conn, n.tlsConfig(protocol)), member)
+	s, err := greet(ctx, tls.Client(conn, to.config), to.self, to.member)
 	if err != nil {
 		conn.Close()
 		return nil, err
@@ -187,7 +212,7 @@ func (n *Node) dial(ctx context.Context, member string, protocols []string) (*me
 		return nil, err
 	}
 
-	s, err := n.greet(ctx, tls.Client(conn, n.tlsConfig(protocols...)), member)
+	s, err := greet(ctx, tls.Client(conn, n.tlsConfig(protocols...)), n.streams.self, member)
 	if err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("%s: %w", conn.RemoteAddr(), err)
@@ -197,10 +222,10 @@ func (n *Node) dial(ctx context.Context, member string, protocols []string) (*me
 	return s, nil
 }
 
-// greet begins a stream to a member, and waits until the member has accepted it.
-func (n *Node) greet(ctx context.Context, conn *tls.Conn, member string) (*memberStream, error) {
+// greet begins a stream to a member, and waits until the member has accepted it. "" stands for any member.
+func greet(ctx context.Context, conn *tls.Conn, self memberAddr, member string) (*memberStream, error) {
 	finish := context.AfterFunc(ctx, func() { conn.NetConn().Close() })
-	s := &memberStream{Conn: conn, self: n.streams.self}
+	s := &memberStream{Conn: conn, self: self}
 	err := s.sendName()
 	if err == nil {
 		err = s.readName()
@@ -211,7 +236,7 @@ func (n *Node) greet(ctx context.Context, conn *tls.Conn, member string) (*membe
 		return nil, fmt.Errorf("no answer: %w", ctx.Err())
 	case err != nil:
 		return nil, s.explain(err)
-	case s.peer != memberAddr(member):
+	case s.peer != memberAddr(member) && member != "":
 		return nil, fmt.Errorf("node %s answers there", s.peer)
 	}
 	return s, nil
@@ -363,18 +388,23 @@ const tlsHandshake = 22
 //	first octet     then
 //	none in time    closed
 //	tlsHandshake    the acceptor gets the stream if the peer proves in time that it has a gossip key
-//	another         memberlist gets the stream
+//	another         memberlist gets the stream, unless the peer is barred
 func (d *demux) receive(conn net.Conn) {
 	conn.SetDeadline(time.Now().Add(streamTimeout))
 	first := make([]byte, 4096)
 	size, err := conn.Read(first)
 	peeked := &peekedConn{conn, first[:size]}
+	if size > 0 && first[0] == encryptedStream {
+		d.node.removed.notice(remoteAddr(conn))
+	}
 
 	switch {
 	case size == 0:
 		d.refuse(conn, err)
 	case first[0] == tlsHandshake:
 		d.greet(conn, peeked)
+	case d.node.removed.bars(remoteAddr(conn)):
+		conn.Close()
 	default:
 		select {
 		case d.gossip <- peeked:
@@ -389,6 +419,7 @@ func (d *demux) receive(conn net.Conn) {
 func (d *demux) greet(conn net.Conn, peeked *peekedConn) {
 	conn.SetDeadline(time.Now().Add(streamTimeout))
 	config := d.node.tlsConfig(forDNS, forCallback, forSetup)
+	config.GetConfigForClient = d.node.configForInquiry
 	s := &memberStream{Conn: tls.Server(peeked, config), self: d.node.streams.self}
 	if err := s.readName(); err != nil {
 		io.Copy(io.Discard, conn) // closing at once could reset the connection before the peer has read the reason
@@ -396,8 +427,18 @@ func (d *demux) greet(conn net.Conn, peeked *peekedConn) {
 		return
 	}
 
+	protocol := s.ConnectionState().NegotiatedProtocol
+	if protocol == forInquiry { // its key may be a former one, so the limits stay
+		d.node.inquiries.offer(d.ctx, s)
+		return
+	}
+	if d.node.removed.bars(remoteAddr(conn)) {
+		conn.Close()
+		return
+	}
+
 	d.trust(conn)
-	switch s.ConnectionState().NegotiatedProtocol {
+	switch protocol {
 	case forDNS:
 		d.node.dnsStreams.offer(d.ctx, s)
 	case forSetup:
@@ -407,6 +448,11 @@ func (d *demux) greet(conn net.Conn, peeked *peekedConn) {
 	default:
 		d.node.streams.offer(d.ctx, s)
 	}
+}
+
+func remoteAddr(conn net.Conn) netip.Addr {
+	at, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // it is a TCP address
+	return at.Addr().Unmap()
 }
 
 // refuse closes a stream, and logs and counts the error. It logs nothing if either end had closed the stream already.
@@ -453,7 +499,11 @@ func isOtherKey(err error) bool {
 //
 // Without a gossip key, the pair is well known. This is safe, because gossip then uses only loopback.
 func (n *Node) tlsConfig(protocols ...string) *tls.Config {
-	seeds := n.Derive("streams")
+	return tlsConfigOf(n.keys.keys(), protocols...)
+}
+
+func tlsConfigOf(keys [][]byte, protocols ...string) *tls.Config {
+	seeds := derive(keys, "streams")
 	if len(seeds) == 0 {
 		seeds = [][]byte{make([]byte, ed25519.SeedSize)}
 	}
@@ -502,6 +552,7 @@ const (
 	forDNS      = "dot"
 	forCallback = "dot-back" // the node that opens the stream answers on it
 	forSetup    = "leeward-setup"
+	forInquiry  = "leeward-inquiry"
 )
 
 // tcpStream is a stream with a protocol. It reports the TCP addresses of its connection, which access rules

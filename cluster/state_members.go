@@ -47,6 +47,8 @@ type Member struct {
 	TellsLosses bool
 	// IgnoresBorders is true for nodes of release 0.2. They do not look for loss at the border of an upstream.
 	IgnoresBorders bool
+	// Key and NextKey are the member's gossip keys, from its last heartbeat. It encrypts with Key.
+	Key, NextKey Fingerprint
 }
 
 func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
@@ -70,6 +72,8 @@ func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
 		SheetNumber:   f.sheet.Number,
 		Zones:         f.zones,
 		TellsLosses:   true,
+		Key:           f.key,
+		NextKey:       f.next,
 	})
 
 	for _, p := range f.peers {
@@ -96,6 +100,8 @@ func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
 			OtherNotes:     p.beat.Notes != own,
 			TellsLosses:    losses != nil,
 			IgnoresBorders: losses != nil && losses.IgnoresBorders,
+			Key:            p.beat.Key,
+			NextKey:        p.beat.Next,
 		})
 	}
 
@@ -161,6 +167,19 @@ func (f *facts) memberGone(name string, now time.Time) {
 	if p, ok := f.peers[name]; ok && p.gone.IsZero() {
 		p.gone = now
 		f.signalChange()
+	}
+}
+
+// forgetMembersAt removes the members with one of some addresses, and their votes.
+func (f *facts) forgetMembersAt(addrs []netip.Addr) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for name, p := range f.peers {
+		if slices.Contains(addrs, p.addrs[0].Addr()) {
+			delete(f.peers, name)
+			f.signalChange()
+		}
 	}
 }
 

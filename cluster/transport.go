@@ -261,6 +261,7 @@ type gate struct {
 	allow     []netip.Prefix // empty: all
 	encrypted bool           // gossip is encrypted
 	refused   *refusals
+	removed   *removedServers // may be nil
 
 	seed maphash.Seed
 	mu   sync.Mutex
@@ -289,6 +290,7 @@ const encryptionVersion = 1
 // admits decides whether a packet is accepted.
 //
 //	sender        packet                                      gossip key    then
+//	barred        -                                           -             dropped
 //	not allowed   -                                           -             refused
 //	allowed       empty, or larger than nodes send            -             refused
 //	allowed       too short, or another encryption version    yes           refused
@@ -298,7 +300,9 @@ const encryptionVersion = 1
 // Two encrypted packets are equal only if one is a copy of the other. Unencrypted packets may be equal by chance, so
 // they are never dropped as duplicates.
 func (g *gate) admits(packet []byte, from netip.Addr) bool {
+	g.removed.notice(from)
 	switch {
+	case g.removed.bars(from):
 	case !g.allows(from):
 		g.refused.add(refusedAllow)
 	case len(packet) == 0 || len(packet) > maxPacket, g.encrypted && (len(packet) < minEncrypted || packet[0] == 0):

@@ -166,6 +166,10 @@ func (t *sockets) backOff(err error) bool {
 }
 
 func (t *sockets) send(packet []byte, p path) error {
+	if t.gate.removed.bars(p.to.Addr()) {
+		return nil // like a lost packet, which memberlist does not log
+	}
+
 	var control []byte
 	switch {
 	case !p.from.IsValid():
@@ -184,6 +188,10 @@ func (t *sockets) PacketCh() <-chan *memberlist.Packet { return t.packets }
 func (t *sockets) StreamCh() <-chan net.Conn { return t.conns }
 
 func (t *sockets) dial(ctx context.Context, p path) (net.Conn, error) {
+	if t.gate.removed.bars(p.to.Addr()) {
+		return nil, errRemoved
+	}
+
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(t.ctx, stop)()

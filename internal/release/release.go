@@ -39,6 +39,7 @@ const (
 	Sync         = 6 // "`leeward sync`"
 
 	ColoServers = 7 // "judges only whole uplinks"
+	Removals    = 7 // "gets no new gossip key"
 )
 
 // Lacks reports whether a version, such as "0.3.1", lacks a feature. An unknown version lacks none.

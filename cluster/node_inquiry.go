@@ -1,0 +1,86 @@
+package cluster
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+)
+
+// Inquiry is an encrypted stream on which two hosts find out whether one of them is still a node. It is all that the
+// key of a removed server opens. This package does not interpret its content.
+type Inquiry struct {
+	net.Conn
+	Key  Fingerprint // of the gossip key that both ends have
+	Peer netip.Addr
+}
+
+// Inquire opens an inquiry with the first of some keys that the other host has, or has had. It needs no running node.
+// from has the advertised addresses of this host. If the other runs a release without inquiries, the error wraps
+// errors.ErrUnsupported.
+func Inquire(ctx context.Context, from []netip.AddrPort, to netip.AddrPort, keys [][]byte) (Inquiry, error) {
+	for _, key := range keys {
+		config := tlsConfigOf([][]byte{key}, forInquiry)
+		config.ServerName = serverNameOf(key)
+
+		s, err := streamTo{from: from, addr: to, config: config}.open(ctx)
+		if err == nil {
+			return Inquiry{tcpStream{s.Conn, string(s.peer)}, FingerprintOf(key), to.Addr()}, nil
+		}
+		if !errors.Is(err, errOtherKey) {
+			return Inquiry{}, asUnsupported(err)
+		}
+	}
+	return Inquiry{}, errOtherKey
+}
+
+// serverNameOf returns the name by which an inquiry asks for a key. In TLS, the server proves its key first.
+func serverNameOf(key []byte) string { return FingerprintOf(key).String() + ".key" }
+
+// keyNamed returns the present or former key with a server name, or nil.
+func (n *Node) keyNamed(serverName string) []byte {
+	for _, key := range slices.Concat(n.keys.keys(), n.removed.load().Keys) {
+		if serverNameOf(key) == serverName {
+			return key
+		}
+	}
+	return nil
+}
+
+// configForInquiry returns the TLS configuration for an incoming inquiry, and nil for other streams. It has no other
+// protocol, so a former key opens nothing else.
+func (n *Node) configForInquiry(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if !slices.Contains(hello.SupportedProtos, forInquiry) {
+		return nil, nil
+	}
+
+	key := n.keyNamed(hello.ServerName)
+	if key == nil {
+		key = []byte(NewKey()) // the caller then finds that the keys differ
+	}
+	return tlsConfigOf([][]byte{key}, forInquiry), nil
+}
+
+// AcceptInquiry waits until another host has called Inquire. When Run ends, it returns net.ErrClosed.
+func (n *Node) AcceptInquiry() (Inquiry, error) {
+	conn, err := n.inquiries.Accept()
+	if err != nil {
+		return Inquiry{}, err
+	}
+
+	key := n.keyNamed(conn.(tcpStream).ConnectionState().ServerName)
+	return Inquiry{conn, FingerprintOf(key), remoteAddr(conn)}, nil
+}
+
+// SetRemoved tells this node which servers were removed. While hold is true, it does not switch to the next gossip
+// key, because a node that is no member at present lacks it.
+func (n *Node) SetRemoved(r Removed, hold bool) {
+	n.removed.known.Store(&r)
+	n.holdsKey.Store(hold)
+	n.facts.forgetMembersAt(r.Barred)
+}
+
+// Sighted returns those of Removed.Addrs that have sent something since the last call. The sender may be a stranger.
+func (n *Node) Sighted() []netip.Addr { return n.removed.takeSighted() }
