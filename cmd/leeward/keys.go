@@ -16,6 +16,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 	"leeward/zones/textfile"
 )
@@ -58,7 +59,8 @@ Run it with FILE on every node. The node stores this next key beside cluster.key
 messages encrypted with it. When all living nodes have it, they begin to use it. Without FILE, the command shows the progress.
 Finally run it with --finish on every node, to replace the old key.
 
-Keys are never sent over the network: copy FILE to each node as you copied the first key.`,
+Copy FILE to each node as you copied the first key. After "leeward node remove" or "replace", the key changes without
+this command.`,
 		Example: `  (umask 077; leeward keys new > new.key)       once; then copy it to all nodes
   leeward keys rotate new.key                   on every node
   leeward keys rotate                           on any node: show the progress
@@ -94,10 +96,25 @@ func (r *rotation) step(client *admin.Client, args []string) (api.Keys, error) {
 		return client.Keys()
 	}
 
-	file, err := r.keyFile()
-	switch {
-	case err != nil:
+	cfg, err := r.config()
+	if err != nil {
 		return api.Keys{}, err
+	}
+	file, written := cfg.Cluster.KeyFile, cfg.Cluster.Keyring()
+
+	// After a removal, the server finishes the change by itself, but cannot write the files.
+	isFinished := written.Next != nil && state.Directory(cfg.State.Directory).Keyring(cfg.Cluster).Next == nil
+	if isFinished {
+		if err := os.Rename(config.NextKeyFile(file), file); err != nil {
+			return api.Keys{}, err
+		}
+	}
+
+	switch {
+	case isFinished && len(args) == 0:
+		return client.ReloadKeys()
+	case r.abort && !r.force && written.IsExposed(written.Key):
+		return api.Keys{}, &api.Refusal{Reason: "a removed server has the old key: see leeward status (or use --force)"}
 	case r.finish:
 		return r.replace(client, file)
 	case r.abort:
@@ -157,17 +174,17 @@ func printKeys(out io.Writer, k api.Keys) {
 	}
 }
 
-// keyFile returns cluster.key_file.
-func (r *rotation) keyFile() (string, error) {
+// config returns the configuration, which has cluster.key_file.
+func (r *rotation) config() (*config.Config, error) {
 	file := cmp.Or(r.at.config, defaultConfig)
 	cfg, err := loadConfig(file)
 	if err != nil {
-		return "", usageError{err}
+		return nil, usageError{err}
 	}
 	if cfg.Cluster == nil || cfg.Cluster.KeyFile == "" {
-		return "", usageError{fmt.Errorf("%s: cluster.key_file is not set, so there is no key to change", file)}
+		return nil, usageError{fmt.Errorf("%s: cluster.key_file is not set, so there is no key to change", file)}
 	}
-	return cfg.Cluster.KeyFile, nil
+	return cfg, nil
 }
 
 func (r *rotation) install(client *admin.Client, file, from string) (api.Keys, error) {

@@ -240,7 +240,7 @@ var resolverFile = "/etc/resolv.conf"
 // run serves with a configuration until a signal or another process ends it.
 func (st *start) run(ctx context.Context, chosen settings.Start) error {
 	o := daemon.Options{Start: chosen, Version: version, Predecessor: st.former, Serving: startup.SpareThreads}
-	o.ResolverFile = resolverFile
+	o.ResolverFile, o.Addresses = resolverFile, sockets.HostAddresses
 	if err := st.prepare(&o); err != nil {
 		return err
 	}

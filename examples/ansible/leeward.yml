@@ -26,6 +26,7 @@
     - name: Copy the configuration, and last the key
       ansible.builtin.copy: {src: "leeward/{{ item }}", dest: /etc/leeward/, mode: "0640"}
       loop: [leeward.yaml, notify.url, gossip.key]
+      diff: false # they have secrets
       when: not key.stat.exists
 
     - name: Never tell that to a reinstalled primary

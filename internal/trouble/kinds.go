@@ -108,6 +108,9 @@ const (
 	Port             Kind = "port"
 	Socket           Kind = "socket"
 	GossipKey        Kind = "gossip-key"
+	KeyChange        Kind = "key-change"
+	FormerKey        Kind = "former-key"
+	RemovedServer    Kind = "removed-server"
 	State            Kind = "state"
 	Unsaved          Kind = "unsaved"
 	Network          Kind = "network"
@@ -321,6 +324,13 @@ func Table() []Row {
 			"a node runs [without a socket](../running/process.md#a-missing-address-or-socket), and keeps trying to "+
 				"open it"),
 		risk(GossipKey, Warning, usualWait, "NODE", "a peer of this node has another gossip key"),
+		risk(KeyChange, Warning, usualWait, "NODE",
+			"the gossip key of a removed server is still valid, because this node lacks the "+
+				"[new one](../running/cluster.md#the-old-server-stays-out)").testedByAll(),
+		risk(FormerKey, Warning, shortWait, "NODE",
+			"a node has a gossip key and a list of nodes from before a removal, as after a restored snapshot"),
+		risk(RemovedServer, Warning, usualWait, "ADDRESS",
+			"a removed or replaced server still runs, or a second machine has the name of a node"),
 		risk(State, Warning, usualWait, "NODE",
 			"a node cannot save its [state](state.md), so a restart would lose zones, drains or keys"),
 		finding(Unsaved, Warning, "", "one part of the state cannot be saved"),

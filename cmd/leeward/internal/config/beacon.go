@@ -47,7 +47,7 @@ func beaconKeys() []key {
 			keys: []key{
 				{name: "certificate", kind: path(), required: true,
 					description: "PEM file, with intermediate certificates"},
-				{name: "key", kind: path(), required: true, description: "PEM file"},
+				{name: "key", kind: path(), required: true, secret: changeTLSKey, description: "PEM file"},
 			}},
 		{name: "proxies", kind: addrOrPrefix(), list: true, acceptsSingle: true, defaultWords: "[]",
 			description: "proxies in front of `listen`. They must add the client's address to `X-Forwarded-For`"},

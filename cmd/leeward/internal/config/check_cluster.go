@@ -60,6 +60,11 @@ func (k checker) cluster() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		k.badFile("cluster.key_file", "it is ignored", "next key %s: %s", next, util.WithoutPath(err))
 	}
+
+	removed := RemovedFile(c.KeyFile)
+	if c.Removed, err = readRemoved(removed); err != nil {
+		k.badFile("cluster.key_file", "it is ignored", "%s: %s", removed, util.WithoutPath(err))
+	}
 }
 
 // NextKeyFile returns the file of the next gossip key, during a rotation.

@@ -239,11 +239,12 @@ type Cluster struct {
 	Advertise []netip.AddrPort // empty: found automatically; port 0: the port of Listen
 	Join      []string         // host:port, IPv6 addresses in brackets
 	Nodes     []ListedNode
-	KeyFile   string         `mapstructure:"key_file"`
-	Key       Secret         `mapstructure:"-"` // read from KeyFile; nil: none
-	NextKey   Secret         `mapstructure:"-"` // read from NextKeyFile; nil: none
-	Allow     []netip.Prefix // addresses of other nodes; empty: any
-	Voters    []string       // names of the nodes that must store dynamic records; empty: none
+	KeyFile   string          `mapstructure:"key_file"`
+	Key       Secret          `mapstructure:"-"` // read from KeyFile; nil: none
+	NextKey   Secret          `mapstructure:"-"` // read from NextKeyFile; nil: none
+	Removed   []RemovedServer `mapstructure:"-"` // read from RemovedFile
+	Allow     []netip.Prefix  // addresses of other nodes; empty: any
+	Voters    []string        // names of the nodes that must store dynamic records; empty: none
 
 	ShareSettings bool `mapstructure:"share_settings"` // the other listed nodes may fetch the configuration
 

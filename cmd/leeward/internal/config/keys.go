@@ -23,6 +23,7 @@ type key struct {
 	defaultWords  string // default in words for the documentation, if fallback cannot express it
 	flag          string // command-line flag that sets the key
 	description   string // one line of Markdown for the documentation; links are relative to docs
+	secret        string // how to change the secret in its value or its file; "": it has none
 	sameAs        string // path of the key whose description applies; "": none
 }
 
@@ -321,9 +322,9 @@ func zonesKeys() []key {
 				{name: "algorithm", kind: oneOf("hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha1", "hmac-md5"),
 					defaultWords: "hmac-sha256",
 					description:  "signature algorithm; `secret_file` may set it. The last two are weak, and must be set here"},
-				{name: "secret", kind: secret(),
+				{name: "secret", kind: secret(), secret: changeTSIG,
 					description: "at least 16 octets, as `leeward keys new` prints. This or `secret_file` is required"},
-				{name: "secret_file", kind: path(),
+				{name: "secret_file", kind: path(), secret: changeTSIG,
 					description: "file with the secret, or a [key file](../guides/replication.md#keys) of BIND, Knot or NSD"},
 			}},
 		{name: "signing", list: true, defaultWords: "[]",
@@ -331,9 +332,9 @@ func zonesKeys() []key {
 			keys: []key{
 				{name: "zones", kind: domainName(), list: true, acceptsSingle: true, defaultWords: "all that have a file or come by the API",
 					description: "the zones. Those that are signed in their files stay as they are"},
-				{name: "secret_file", kind: path(),
+				{name: "secret_file", kind: path(), secret: changeSigning,
 					description: "file with the secret that the keys are derived from, as `leeward keys new` prints. The same on all nodes. This or `keys` is required"},
-				{name: "keys", kind: path(), list: true, acceptsSingle: true,
+				{name: "keys", kind: keyPair(), list: true, acceptsSingle: true, secret: changeSigning,
 					description: "own keys: files `K*.private` of BIND, with the `K*.key` beside each. All must be keys of one zone. `zones` can be omitted"},
 				{name: "algorithm", kind: oneOf("ecdsa-p256", "ed25519"), defaultWords: "ecdsa-p256",
 					description: "signature algorithm. Fewer resolvers validate `ed25519`"},
@@ -382,7 +383,7 @@ func clusterKeys() []key {
 				{name: "local", kind: addr(),
 					description: "behind NAT: an address that its host has, and no other"},
 			}},
-		{name: "key_file", kind: path(),
+		{name: "key_file", kind: path(), secret: changeGossipKey,
 			description: "file with the shared key, as `leeward keys new` prints. Required unless `listen` is on loopback"},
 		{name: "allow", kind: prefix(), list: true, fallback: list{},
 			description: "addresses that may send gossip. Empty: all that have the key"},
@@ -525,7 +526,8 @@ func checkKeys() []key {
 			description: "https: verify the certificate. `false`: accept any well-formed one"},
 		{name: "expect", kind: line(),
 			description: "http, https: text that the first MiB of the body must contain"},
-		{name: "headers", kind: header(), list: true, acceptsSingle: true, defaultWords: "[]",
+		{name: "headers", kind: checkHeader(), list: true, acceptsSingle: true, defaultWords: "[]",
+			secret:      changeHeader,
 			description: "http, https: [additional headers](../guides/checks.md#headers), such as `\"Authorization: Bearer {file:token}\"`"},
 		{name: "command", kind: argument(), list: true, acceptsSingle: true,
 			description: "exec: [program](../guides/checks.md#programs) with an absolute path, and its arguments; required"},
@@ -588,7 +590,7 @@ func adminKeys() []key {
 			keys: []key{
 				{name: "certificate", kind: path(), required: true,
 					description: "PEM file, with intermediate certificates"},
-				{name: "key", kind: path(), required: true,
+				{name: "key", kind: path(), required: true, secret: changeTLSKey,
 					description: "PEM file"},
 				{name: "client_ca", kind: path(),
 					description: "PEM file with the CAs of client certificates. Required with `clients`"},
@@ -649,9 +651,9 @@ func incidentsKeys() []key {
 			keys: []key{
 				{name: "name", kind: identifier(), defaultWords: "the host in `url`, or the name of the service",
 					description: "name in log and metrics"},
-				{name: "url", kind: receiver(),
+				{name: "url", kind: receiver(), secret: changeURL,
 					description: "this or `url_file` is required. A webhook, or [mail, a chat or a pager](notifications.md#services)"},
-				{name: "url_file", kind: path(),
+				{name: "url_file", kind: path(), secret: changeURL,
 					description: "file with the URL, if it is secret"},
 				{name: "format", kind: oneOf("generic", "slack", "teams"), defaultWords: "generic",
 					description: "`generic`: JSON with everything; `slack`: text for Slack, Mattermost and Rocket.Chat; `teams`: a card for Microsoft Teams"},
@@ -661,8 +663,9 @@ func incidentsKeys() []key {
 					description: "trouble that is over within this time sends nothing, and trouble that repeats is " +
 						"summed up. `0s`: off"},
 				{name: "headers", kind: header(), list: true, acceptsSingle: true, defaultWords: "[]",
+					secret:      changeHeader,
 					description: "additional headers, such as `\"X-Room: noc\"`"},
-				{name: "secret_file", kind: path(),
+				{name: "secret_file", kind: path(), secret: changeSignature,
 					description: "file with a secret of at least 16 octets that signs the messages"},
 			}},
 		{name: "exec", kind: argument(), list: true, acceptsSingle: true, defaultWords: "[]",
@@ -672,9 +675,9 @@ func incidentsKeys() []key {
 		{name: "accept", kind: line(), list: true, acceptsSingle: true, defaultWords: "[]",
 			description: "IDs or kinds of [risks](risks.md#accept-a-risk) that are intended, such as `node/ns3`. " +
 				"One node is enough"},
-		{name: "heartbeat", kind: hook(),
+		{name: "heartbeat", kind: hook(), secret: changeURL,
 			description: "URL that each node requests every minute, so that an outside service notices when all are gone"},
-		{name: "heartbeat_file", kind: path(),
+		{name: "heartbeat_file", kind: path(), secret: changeURL,
 			description: "file with that URL, if it is secret"},
 	}
 }

@@ -30,7 +30,9 @@ type kind struct {
 	read  func(text string) (any, bool) // turns the text of a variable into a value of the file; nil: it stays text
 	shape schema                        // the JSON types and limits of the values
 
-	isPath bool // the walker resolves the value
+	isPath     bool // the walker resolves the value
+	isKeyPair  bool // the path stands for the two files of a DNSSEC key
+	namesFiles bool // the text may have {file:PATH}
 }
 
 // wrongType returns the error for a value of the wrong type. The right type needs an article: "an integer".
@@ -103,6 +105,19 @@ const maxName = 128
 func path() kind {
 	k := writtenPath()
 	k.isPath = true
+	return k
+}
+
+func keyPair() kind {
+	k := path()
+	k.isKeyPair = true
+	return k
+}
+
+// checkHeader accepts a header whose value may come from a file.
+func checkHeader() kind {
+	k := header()
+	k.namesFiles = true
 	return k
 }
 

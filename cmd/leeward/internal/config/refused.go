@@ -25,6 +25,7 @@ type Source struct {
 
 	places map[string]valuePlace // where each key was set
 	files  map[string][]byte     // the files with secrets, as readPrivate has returned them
+	values map[string]Value      // see Values
 }
 
 // Edited returns a file that no longer has what was read from it, or "".
@@ -66,7 +67,7 @@ func (o Options) source(r *report, text []byte) *Source {
 			set[variable(path)] = o.Flags.Lookup(k.flag).Value.String()
 		}
 	})
-	s := &Source{File: o.File, Text: text, places: r.places, files: r.files}
+	s := &Source{File: o.File, Text: text, places: r.places, files: r.files, values: r.values}
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		s.Environ = append(s.Environ, name+"="+set[name])
 	}

@@ -43,7 +43,7 @@ func dnsTLSKeys() []key {
 			description: "addresses for [DNS over TLS](../guides/tls.md), such as `0.0.0.0:853` and `[::]:853`"},
 		{name: "certificate", kind: path(), defaultWords: "the node makes its own",
 			description: "PEM file, with intermediate certificates. Changed files are loaded automatically"},
-		{name: "key", kind: path(), description: "PEM file. Required with `certificate`"},
+		{name: "key", kind: path(), secret: changeTLSKey, description: "PEM file. Required with `certificate`"},
 	}
 }
 
@@ -57,7 +57,7 @@ func primaryTLSKeys() []key {
 			description: "SHA-256 of the primary's public key, in Base64. Alone, it replaces the checks of name, CA and dates"},
 		{name: "certificate", kind: path(), defaultWords: "none",
 			description: "PEM file with a client certificate"},
-		{name: "key", kind: path(), description: "its key, in PEM"},
+		{name: "key", kind: path(), secret: changeTLSKey, description: "its key, in PEM"},
 	}
 }
 

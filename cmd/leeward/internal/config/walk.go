@@ -114,6 +114,7 @@ func (w walker) single(k key, n *node, path string) (any, bool) {
 		if k.kind.isPath {
 			v = w.resolve(v.(string))
 		}
+		w.recordValue(k, path, v)
 		return v, true
 	}
 	g, ok := n.value.(group)
@@ -209,10 +210,16 @@ type report struct {
 	problems []problem
 	warnings []string
 	files    map[string][]byte // see Source.files
+	values   map[string]Value  // by path
 }
 
 func newReport(file string) *report {
-	return &report{file: file, places: map[string]valuePlace{}, files: map[string][]byte{}}
+	return &report{
+		file:   file,
+		places: map[string]valuePlace{},
+		files:  map[string][]byte{},
+		values: map[string]Value{},
+	}
 }
 
 // resolve makes a path relative to the directory of the configuration. "" stays as it is.

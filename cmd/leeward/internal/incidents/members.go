@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leeward/cluster"
+	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -240,6 +241,9 @@ func nodeStates(members []cluster.Member, node string, at situation) (list []can
 func (r *Recorder) withUnheard(members []cluster.Member) []cluster.Member {
 	if len(members) == 1 && r.opts.Setup.Is(state.Joined, state.Done) {
 		for _, n := range r.opts.Listed.Nodes { // nodeStates skips this node
+			if r.opts.Explained != nil && r.opts.Explained(n.Name) {
+				continue
+			}
 			at := util.Map(n.Addresses, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 0) })
 			members = append(slices.Clip(members),
 				cluster.Member{Name: n.Name, Colo: n.Colo, State: cluster.Dead, Addrs: at, HeartbeatAge: math.MaxInt64 / 2})
@@ -256,15 +260,17 @@ func addressesOf(m cluster.Member) (list []string) {
 }
 
 // removedNodes ends the incidents of dead nodes that are no longer members. A restarted node knows no dead members, so
-// it leaves this to the node that reported the death. If it hears no other, it waits as long as a cluster would.
-func removedNodes(members []cluster.Member, node string, at situation) (list []candidate) {
+// it leaves this to the node that reported the death. If it hears no other, it waits as long as a cluster would,
+// unless the owner has removed that node. listed may be nil.
+func removedNodes(members []cluster.Member, listed *config.Cluster, node string, at situation) (list []candidate) {
 	for _, on := range at.log.Bad(incident.Node) {
 		death := at.log.Last(incident.Node, on)
 		known := slices.ContainsFunc(members, func(m cluster.Member) bool {
 			return "node:"+m.Name == on || m.Name == death.Node && m.Name != node && m.State == cluster.Alive
 		})
 
-		if !known && (!at.contact.alone() || at.now.Sub(death.At) > keepLost) {
+		isCertain := !at.contact.alone() || listed.IsRemoved(strings.TrimPrefix(on, "node:"))
+		if !known && (isCertain || at.now.Sub(death.At) > keepLost) {
 			r := incident.Report{Kind: incident.Node, On: on, To: incident.Left, Reason: "no longer a member"}
 			list = append(list, candidate{report: r})
 		}

@@ -92,7 +92,7 @@ func TestRemovedNodeEndsItsIncident(t *testing.T) {
 	} {
 		at := situation{now: now, log: incident.Fold([]incident.Report{death(now.Add(-row.dead))}),
 			contact: contactOf(row.members, row.node, true)}
-		if got := removedNodes(row.members, row.node, at); (got != nil) != row.ends {
+		if got := removedNodes(row.members, nil, row.node, at); (got != nil) != row.ends {
 			t.Errorf("%s: %v", row.what, got)
 		}
 	}

@@ -382,6 +382,10 @@ func (n *Notifications) noteSent(key string) error {
 // claim reserves a notification for this node, unless another node has reserved it. If the cluster does not accept the reservation,
 // this node sends the notification anyway: twice is better than never.
 func (n *Notifications) claim(key string, most time.Duration) (release func(), ok bool) {
+	if isLockedOut := n.recorder.opts.LockedOut; isLockedOut != nil && isLockedOut() {
+		return nil, false // the others notify, and know better
+	}
+
 	node := n.recorder.opts.Cluster
 	for _, note := range node.Notes(cluster.TopicTelling) {
 		if note.Key == key && note.Issuer != n.recorder.opts.Node {

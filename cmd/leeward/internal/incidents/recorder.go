@@ -38,6 +38,11 @@ type Options struct {
 	// Shifts says where the clients of a view went since some earlier verdicts. It may be nil.
 	Shifts func(view *dnsserver.View, before *steering.Verdicts) []shift.Shift
 
+	// LockedOut reports whether the other nodes have a newer gossip key. Explained reports whether a risk says why a
+	// listed node is not heard. Both may be nil.
+	LockedOut func() bool
+	Explained func(node string) bool
+
 	Risks    *risks.List // may be nil
 	BadZones func() []BadZone
 	Moved    func(before, after *dnsserver.View, stop func() bool) dnsserver.Moved // counts the clients with another answer
@@ -170,7 +175,7 @@ func (r *Recorder) report(ctx context.Context, s *Snapshot) {
 	list = append(list, overrides(node.Overrides(), s.View.Network, log, r.opts.Node, node.Time())...)
 	if !r.opts.Clustered || s.At.Sub(r.started) > recentWindow { // just after the start, a missing node may only be late
 		list = append(list, formerMembers(log.BadNodes(), members)...)
-		list = append(list, removedNodes(members, r.opts.Node, at)...)
+		list = append(list, removedNodes(members, r.opts.Listed, r.opts.Node, at)...)
 	}
 	list = append(list, r.zones.candidates(s, log, r.opts)...)
 	list = append(list, r.agreementReport(log, at.ahead)...)

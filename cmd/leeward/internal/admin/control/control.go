@@ -22,6 +22,7 @@ import (
 	"leeward/cmd/leeward/internal/incidents/delegations"
 	"leeward/cmd/leeward/internal/incidents/risks"
 	"leeward/cmd/leeward/internal/node/health"
+	"leeward/cmd/leeward/internal/node/membership"
 	"leeward/cmd/leeward/internal/node/systemd"
 	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/serving/hosts"
@@ -59,6 +60,7 @@ type Options struct {
 	Saver       *state.Saver
 	Setup       *state.Setup
 	Addresses   *state.Addresses
+	Membership  *membership.Keeper
 	Manager     *systemd.Notifier // may be nil
 	Signing     *dnssec.Monitor
 	Daemon      Daemon

@@ -190,7 +190,7 @@ func (c *Control) ReloadKeys() (api.Keys, error) {
 		return api.Keys{}, &api.Refusal{Reason: "the configuration no longer has cluster.key_file"}
 	}
 	before := c.Cluster.Keys()
-	if err := c.Cluster.SetKeys(cfg.Cluster.Key, cfg.Cluster.NextKey); err != nil {
+	if err := c.Membership.Apply(cfg.Cluster); err != nil {
 		return api.Keys{}, err
 	}
 	if after := c.Cluster.Keys(); after.InUse != before.InUse || after.Next != before.Next || !slices.Equal(after.Lacking, before.Lacking) {

@@ -81,7 +81,11 @@ func (c *Control) memberProblems(f *api.Findings) {
 	members, own := c.Cluster.Members(), digest(c.Settings.InForce().Digest)
 	needed := c.neededNodes(members)
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
-		if !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == name }) {
+		switch {
+		case slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == name }):
+		case c.Membership.Explains(name):
+			f.Untested(trouble.NodeGone, name)
+		default:
 			reportAbsent(f, name, "not heard", hostOf(needed[name]))
 		}
 	}
@@ -95,6 +99,8 @@ func (c *Control) memberProblems(f *api.Findings) {
 		host := hostOf(append(util.Map(m.Addrs, netip.AddrPort.Addr), needed[m.Name]...))
 		isRollingOut := m.Delayed || c.Settings.Trying()
 		switch {
+		case m.State != cluster.Alive && c.Membership.Explains(m.Name):
+			f.Untested(trouble.NodeGone, m.Name)
 		case m.State == cluster.Left && isNeeded:
 			reportAbsent(f, m.Name, "stopped", host)
 		case m.State == cluster.Dead && isNeeded:

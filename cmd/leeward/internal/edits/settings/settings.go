@@ -138,7 +138,7 @@ func fixedPart(c *config.Cluster) any {
 	if bare.Key != nil {
 		bare.Key = config.Secret{} // not nil, because adding or removing the key needs a restart
 	}
-	bare.NextKey, bare.FirstToken = nil, [32]byte{}
+	bare.NextKey, bare.Removed, bare.FirstToken = nil, nil, [32]byte{}
 	bare.ShareSettings = false
 	if len(bare.Voters) > 0 {
 		bare.Voters = []string{} // not nil, because adding or removing the list needs a restart

@@ -64,7 +64,11 @@ func (m *Monitor) Run(ctx context.Context) error {
 		if m.opts.Settings.Config.Cluster != nil {
 			m.share()
 		}
-		next := compare(read(node.Notes(cluster.TopicSettings), node.Members()), found, now)
+		listed := m.opts.Settings.InForce().Config.Cluster
+		notes := slices.DeleteFunc(node.Notes(cluster.TopicSettings), func(n cluster.Note) bool {
+			return listed.IsRemoved(n.Key)
+		})
+		next := compare(read(notes, node.Members()), found, now)
 		m.last.Store(&next)
 		found = next
 	}

@@ -18,6 +18,7 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"net/netip"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -44,6 +45,7 @@ import (
 	"leeward/cmd/leeward/internal/node/health"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/node/listeners"
+	"leeward/cmd/leeward/internal/node/membership"
 	"leeward/cmd/leeward/internal/node/share"
 	"leeward/cmd/leeward/internal/node/sockets"
 	"leeward/cmd/leeward/internal/node/systemd"
@@ -74,6 +76,8 @@ type Options struct {
 	Now     func() time.Time  // the clock of this node for gossip and probes; nil: the system's clock
 
 	Judge func(*steering.Network, steering.Facts) *steering.Verdicts // for simulations; nil: steering.Judge
+
+	Addresses func() []netip.Addr // of this host; nil: not known
 
 	// ResolverFile lists the resolvers for tests of delegations, unless steering.resolvers has some. "": none
 	ResolverFile string
@@ -123,6 +127,7 @@ type Daemon struct {
 	listeners     listeners.Set
 	beacon        *beacon.Server // nil: beacon.listen stays closed
 	node          *cluster.Node
+	membership    *membership.Keeper
 	dynamic       *dynamic.Records // nil: no zone has dynamic records
 	zones         *served.Chain
 	signing       *dnssec.Monitor

@@ -202,17 +202,21 @@ func (d *Daemon) openCluster() (err error) {
 	if c, open := cfg.Cluster, d.takeover.sockets; c != nil {
 		o.Sockets = cluster.Sockets{UDP: open.Take("udp", c.Listen, true), TCP: open.Take("tcp", c.Listen, true)}
 		o.Listen, o.Advertise, o.Join, o.Allow = c.Listen, c.Advertise, c.Join, c.Allow
-		o.Next, o.DNS = c.NextKey, d.listeners.Planned()
+		o.DNS = d.listeners.Planned()
 		o.Established = d.listeners.HasGossiped()
-		if c.Key != nil {
-			o.Keys = [][]byte{c.Key}
-		}
+	}
+	if keys := d.membership.Keyring(); keys.Key != nil {
+		o.Keys, o.Next = [][]byte{keys.Key}, keys.Next
 	}
 
-	if d.node, err = cluster.New(o); err == nil && former != nil {
+	if d.node, err = cluster.New(o); err != nil {
+		return err
+	}
+	d.membership.Join(d.node)
+	if former != nil {
 		d.node.SetWithdrawn(!former.State.Ready)
 	}
-	return err
+	return nil
 }
 
 // livingNodes returns the names of the members that are neither dead nor stopped.
@@ -469,6 +473,8 @@ func (d *Daemon) connectAdmin() {
 		Effects:   func() *effect.Report { return d.control.Effects() },
 		Listed:    cfg.Cluster,
 		Setup:     &d.setup,
+		LockedOut: d.membership.IsLockedOut,
+		Explained: d.membership.Explains,
 		Risks:     d.risks,
 		BadZones:  zoneOrders.Bad,
 		Moved:     d.server.Moved,
@@ -498,6 +504,7 @@ func (d *Daemon) connectAdmin() {
 		Orders:      &d.orders,
 		Setup:       &d.setup,
 		Addresses:   &d.addresses,
+		Membership:  d.membership,
 		Saver:       d.saver,
 	})
 	d.feed = admin.NewFeed(admin.FeedOptions{

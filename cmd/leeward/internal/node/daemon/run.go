@@ -19,6 +19,7 @@ import (
 	"leeward/cmd/leeward/internal/incidents"
 	"leeward/cmd/leeward/internal/node/lifecycle"
 	"leeward/cmd/leeward/internal/node/listeners"
+	"leeward/cmd/leeward/internal/node/membership"
 	"leeward/cmd/leeward/internal/node/systemd"
 	"leeward/cmd/leeward/internal/serving/dynamic"
 	"leeward/cmd/leeward/internal/serving/served"
@@ -48,6 +49,17 @@ func (d *Daemon) Run(ctx context.Context) error {
 	}
 	defer release()
 
+	d.membership = membership.NewKeeper(membership.Options{
+		Config:    d.opts.Config,
+		Addresses: d.opts.Addresses,
+		Logger:    d.log,
+	})
+	if d.takeover.from == nil {
+		if err := d.membership.Admit(ctx); err != nil {
+			return &StartError{err}
+		}
+	}
+
 	if err := d.open(); err != nil {
 		if !errors.Is(err, served.ErrNoZone) {
 			err = &StartError{err}
@@ -68,7 +80,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	watchPorts := func(ctx context.Context) error { return d.health.WatchPorts(ctx, d.server, d.config) }
 	tasks := append(d.tasks(), serve, watchPorts, d.control.FollowSetup, d.control.ShareNoTarget, d.loss.Run)
 	tasks = append(tasks, d.alike.Run, d.zones.Watch.Run)
-	tasks = append(tasks, d.risks.Run, d.delegations.Run, d.sharing.Run)
+	tasks = append(tasks, d.risks.Run, d.delegations.Run, d.sharing.Run, d.membership.Run, d.membership.Answer)
 	for i, run := range tasks {
 		group.Go(func() error {
 			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)
@@ -498,7 +510,7 @@ func (d *Daemon) apply(next *settings.Settings) error {
 	d.level.Configure(cfg.Log.Level)
 
 	if c := cfg.Cluster; c != nil && c.HasKey(d.node.Keys().InUse) { // other keys would cut this node off
-		if err := d.node.SetKeys(c.Key, c.NextKey); err != nil {
+		if err := d.membership.Apply(c); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand"
@@ -28,6 +29,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/edits/settings"
+	"leeward/cmd/leeward/internal/node/membership"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
 	"leeward/steering"
@@ -60,6 +62,10 @@ type node struct {
 	running atomic.Pointer[Daemon] // the same, for other goroutines
 	process *process
 	stop    func()
+
+	hostName string // that of the node whose disk it has, if that is another
+	mayEnd   bool   // it may learn that it is no node
+	hasEnded atomic.Bool
 }
 
 func (n *node) serves() bool { return n.daemon != nil && n.daemon.Ready() }
@@ -436,7 +442,7 @@ func (w *world) start(host string, wiped bool) {
 
 	load := func() (*config.Config, error) {
 		file := filepath.Join(w.dir, host, "leeward.yaml")
-		o := config.Options{File: file, Addresses: w.addrs(host), Version: "0.7.0"}
+		o := config.Options{File: file, Addresses: w.addrs(host), HostName: n.hostName, Version: "0.7.0"}
 		if w.hasColos() {
 			o.Environ = []string{"LEEWARD_NODE_COLO=" + host}
 		}
@@ -452,7 +458,7 @@ func (w *world) start(host string, wiped bool) {
 	log := slog.New(slog.NewTextHandler(nodeLog{w, host}, &slog.HandlerOptions{ReplaceAttr: brief}))
 	skew := w.skewOf(host)
 	s := New(Options{Start: settings.Start{Config: cfg, Source: settings.Source{Read: load}},
-		Version: "0.7.0", Logger: log,
+		Version: "0.7.0", Logger: log, Addresses: func() []netip.Addr { return w.addrs(host) },
 		Now: func() time.Time { return time.Now().Add(skew) }, Judge: w.judge})
 	n.daemon, n.process = s, &process{w.network, host, make(chan struct{}), s}
 
@@ -462,7 +468,10 @@ func (w *world) start(host string, wiped bool) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		time.Sleep(flow{from: host}.jitter()) // no two nodes tick together
-		if err := s.Run(ctx); err != nil && ctx.Err() == nil {
+		switch err := s.Run(ctx); {
+		case n.mayEnd && errors.Is(err, membership.ErrNoNode):
+			n.hasEnded.Store(true)
+		case err != nil && ctx.Err() == nil:
 			w.t.Errorf("node %s: %v", host, err)
 		}
 	})

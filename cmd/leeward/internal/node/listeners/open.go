@@ -147,7 +147,7 @@ func gossipName(c *config.Cluster) string {
 	return wanted{key: "cluster.listen", at: c.Listen.String()}.name()
 }
 
-// Problems reports the sockets that are not open, and the peers that gossip cannot use.
+// Problems reports the sockets that are not open.
 func (l *Set) Problems(f *api.Findings, gossip *cluster.Node) {
 	if l.AdminFault != nil {
 		f.Add(trouble.ListenerClosed, "admin.listen", "admin.listen is closed: %v", l.AdminFault).
@@ -160,15 +160,8 @@ func (l *Set) Problems(f *api.Findings, gossip *cluster.Node) {
 
 	cfg := l.options.Config
 	node := cfg.Node.Name
-	otherKey, err := gossip.Obstacles()
-	if err != nil {
+	if _, err := gossip.Obstacles(); err != nil {
 		reportMissing(f, node, cfg.Cluster.Listen.String(), err)
-	}
-	if len(otherKey) > 0 {
-		peers := util.FirstFew(util.Map(otherKey, netip.AddrPort.String), 4, ", ")
-		f.Add(trouble.GossipKey, node,
-			"the gossip keys differ: node %s shares neither zones nor votes with %s", node, peers).
-			Do("copy cluster.key_file from the node with the right zones to the other, and restart that one")
 	}
 
 	l.mu.Lock()

@@ -79,6 +79,16 @@ func Newest(answers []Answer) (*Answer, error) {
 	return newest, nil
 }
 
+// NewestKeys returns the keys of a host that has seen some answers.
+func NewestKeys(own config.Keyring, answers []Answer) config.Keyring {
+	for _, a := range answers {
+		if a.Keys != nil {
+			own = own.After(*a.Keys)
+		}
+	}
+	return own
+}
+
 // Ask sends a request to each of some nodes at once, with the gossip key of a configuration.
 func Ask(ctx context.Context, cfg *config.Config, nodes []config.ListedNode, request Request) ([]Answer, error) {
 	self, err := Dialer(cfg)

@@ -20,35 +20,49 @@ func IsHostOnly(line string) bool { return hostOnlyLine.MatchString(line) }
 // WithoutHostOnly returns the text of a configuration as other hosts get it. A marked line takes with it the lines that
 // continue it. A key that has nothing left below it goes, too.
 func WithoutHostOnly(text string) string {
-	return strings.Join(sharedLines(slices.Collect(strings.Lines(text))), "")
+	lines := slices.Collect(strings.Lines(text))
+	return strings.Join(selected(lines, sharedLines(lines)), "")
 }
 
-func sharedLines(lines []string) (kept []string) {
+// sharedLines says of each line whether other hosts get it.
+func sharedLines(lines []string) (isShared []bool) {
 	for len(lines) > 0 {
 		first, below := lines[0], continuation(lines[0], lines[1:])
 		lines = lines[1+len(below):]
 		if IsHostOnly(first) {
+			isShared = append(isShared, make([]bool, 1+len(below))...)
 			continue
 		}
 
 		left := sharedLines(below)
-		isEmptied := len(below) > 0 && !slices.ContainsFunc(left, hasContent)
-		if !isEmptied || !keyAlone.MatchString(first) {
-			kept = append(kept, first)
-		}
-		kept = append(kept, left...)
+		isEmptied := len(below) > 0 && !slices.ContainsFunc(selected(below, left), hasContent)
+		isShared = append(isShared, !isEmptied || !keyAlone.MatchString(first))
+		isShared = append(isShared, left...)
 	}
-	return kept
+	return isShared
+}
+
+func selected(lines []string, isWanted []bool) (list []string) {
+	for i, line := range lines {
+		if isWanted[i] {
+			list = append(list, line)
+		}
+	}
+	return list
 }
 
 // continuation returns those of the following lines that belong to a line.
 func continuation(first string, following []string) []string {
+	if !hasContent(first) {
+		return nil
+	}
+
 	end := 0
 	for i, line := range following {
 		if !hasContent(line) {
 			continue
 		}
-		if !hasContent(first) || !continues(line, first) {
+		if !continues(line, first) {
 			break
 		}
 		end = i + 1

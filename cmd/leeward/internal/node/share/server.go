@@ -33,6 +33,9 @@ type Reply struct {
 	Settings *Settings `json:"settings"` // nil: refused, or not asked for
 	History  History   `json:"history"`
 
+	// Keys come with the settings once a server was removed. They do not count in the digest, as in release 0.6.
+	Keys *config.Keyring `json:"keys,omitempty"`
+
 	Ports []PortTest `json:"ports"`
 }
 
@@ -179,6 +182,9 @@ func (s *Server) answer(ctx context.Context, request Request, from netip.Addr) R
 	default:
 		shared := SettingsOf(cfg)
 		reply.Settings, reply.History = &shared, history
+		if keys := s.disk.Keyring(cfg.Cluster); len(keys.Removed) > 0 {
+			reply.Keys = &keys
+		}
 	}
 	return reply
 }

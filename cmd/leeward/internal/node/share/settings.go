@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/internal/util"
 	"leeward/zones/textfile"
 )
 
@@ -31,29 +32,44 @@ type Settings struct {
 }
 
 // SettingsOf returns the shared part of a configuration. A secret file belongs to it if it is below the directory of
-// the configuration, and a shared line mentions it.
+// the configuration, and a shared line names it.
 func SettingsOf(cfg *config.Config) Settings {
 	s := Settings{Text: WithoutHostOnly(textfile.Text(cfg.Source.Text)), Secrets: map[string]string{}}
 	if info, err := os.Stat(cfg.Source.File); err == nil {
 		s.IsHidden = info.Mode()&0o004 == 0
 	}
 
-	directory, _ := filepath.Abs(filepath.Dir(cfg.Source.File)) // after an error, no file is inside
-	files := cfg.Source.SecretFiles()
-	for path, text := range files {
-		// A DNSSEC key has two files, and the configuration may name either of them, or omit the suffix.
-		mention := filepath.Base(path)
-		if stem := strings.TrimSuffix(path, filepath.Ext(path)); files[stem+".private"] != nil {
-			mention = filepath.Base(stem)
-		}
+	var shared []string
+	for _, v := range ValuesOf(cfg.Source) {
+		shared = append(shared, v.Files...)
+	}
 
+	directory, _ := filepath.Abs(filepath.Dir(cfg.Source.File)) // after an error, no file is inside
+	for path, text := range cfg.Source.SecretFiles() {
 		absolute, _ := filepath.Abs(path)
 		name, _ := filepath.Rel(directory, absolute)
-		if filepath.IsLocal(name) && strings.Contains(s.Text, mention) {
+		if filepath.IsLocal(name) && slices.Contains(shared, path) {
 			s.Secrets[name] = string(text)
 		}
 	}
 	return s
+}
+
+// ValuesOf returns the secrets and files of a configuration that other hosts have, too.
+func ValuesOf(source *config.Source) []config.Value {
+	isShared := sharedLines(slices.Collect(strings.Lines(textfile.Text(source.Text))))
+	return util.Filter(source.Values(), func(v config.Value) bool {
+		return 0 < v.Line && v.Line <= len(isShared) && isShared[v.Line-1]
+	})
+}
+
+// Names reports whether the settings may need a file that does not come with them, such as a certificate.
+func (s Settings) Names(file string) bool {
+	name := filepath.Base(file)
+	for _, suffix := range []string{config.NextKeyFile(""), config.RemovedFile("")} {
+		name = strings.TrimSuffix(name, suffix)
+	}
+	return strings.Contains(s.Text, name)
 }
 
 // Digest identifies the content of the settings.

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
+	"strconv"
 	"syscall"
 )
 
@@ -13,6 +15,7 @@ type access struct {
 	user, group int
 	mode        fs.FileMode
 	acl         []byte // nil: none
+	isNew       bool   // only mode is set: see Permit
 }
 
 func accessOf(path string) (access, error) {
@@ -21,22 +24,52 @@ func accessOf(path string) (access, error) {
 		return access{}, err
 	}
 	owner := info.Sys().(*syscall.Stat_t)
-	return access{int(owner.Uid), int(owner.Gid), info.Mode().Perm(), aclOf(path)}, nil
+	return access{user: int(owner.Uid), group: int(owner.Gid), mode: info.Mode().Perm(), acl: aclOf(path)}, nil
 }
 
 func (a access) isPublic() bool { return a.mode&0o004 != 0 }
 
 func (a access) giveTo(path string) error {
+	if a.isNew {
+		return Permit(path, a.mode)
+	}
 	return errors.Join(os.Chown(path, a.user, a.group), os.Chmod(path, a.mode), setACL(path, a.acl))
 }
 
-// CopyAccess gives a file the owner, mode and access control list of another.
-func CopyAccess(to, from string) error {
-	a, err := accessOf(from)
-	if err != nil {
-		return err
+// ServerUser is the user and the group of the service.
+const ServerUser = "leeward"
+
+// Permit sets the group and mode of a file. If the mode does not let all users read it, only the owner can, and the
+// server's group if the command runs as root.
+func Permit(path string, wanted fs.FileMode) error {
+	mode := wanted & 0o700
+	if wanted&0o004 != 0 {
+		mode = wanted & 0o755
+	} else if group, missing := user.LookupGroup(ServerUser); missing == nil && os.Geteuid() == 0 {
+		if gid, invalid := strconv.Atoi(group.Gid); invalid == nil && os.Chown(path, -1, gid) == nil {
+			mode |= mode & 0o500 >> 3
+		}
 	}
-	return a.giveTo(to)
+	return os.Chmod(path, mode)
+}
+
+// MayWriteLike reports whether the owner of the directory model can write in another directory, or make it.
+func MayWriteLike(model, directory string) bool {
+	owner, err := accessOf(model)
+	if err != nil || owner.user == 0 {
+		return true // nothing is known against it
+	}
+
+	a, err := accessOf(directory)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return MayWriteLike(model, filepath.Dir(directory))
+	case a.user == owner.user:
+		return a.mode&0o200 != 0
+	case a.group == owner.group:
+		return a.mode&0o020 != 0
+	}
+	return a.mode&0o002 != 0 || a.acl != nil
 }
 
 // MakeDirectory creates a directory and its parents, and appends the new ones to made. Whatever the umask is, the

@@ -4,6 +4,7 @@
 //	change.go  the steps
 //	access.go  who may read and write a file
 //	file.go    a file, and a copy of the file system on which to try it
+//	batch.go   writes files; init and join use it, too
 //	zone.go    a zone, in its file or in the API
 package change
 
@@ -16,7 +17,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 
 	"leeward/cmd/leeward/internal/admin"
@@ -115,7 +115,7 @@ func (h Host) Commit(p Plan) error {
 		h.Printf("%s", z.patchDiff())
 	}
 	for _, f := range files {
-		h.Printf("%s", f.diff())
+		h.Printf("%s", f.diff(f.Path == h.File))
 	}
 	if err := h.check(p); err != nil {
 		return Refuse("nothing was changed: %w", err)
@@ -154,20 +154,7 @@ func (h Host) check(p Plan) error {
 	}
 	files = append(files, p.files()...) // the edit of a shared file counts, and not its text in another zone
 
-	root, err := os.MkdirTemp("", "leeward")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(root)
-
-	err = mirror(root, files)
-	if err == nil {
-		err = h.checkCopy(p, root)
-	}
-	if err != nil {
-		return errors.New(strings.ReplaceAll(err.Error(), root, ""))
-	}
-	return nil
+	return Try(files, func(root string) error { return h.checkCopy(p, root) })
 }
 
 func (h Host) checkCopy(p Plan, root string) error {
@@ -226,13 +213,14 @@ func (h Host) write(p Plan, files []File) (undo []func() error, err error) {
 		undo = append(undo, func() error { return z.send(server, z.inverse) })
 	}
 
-	for _, f := range files {
-		if err := f.write(p.Config); err != nil {
-			return undo, err
-		}
-		undo = append(undo, f.restore)
+	batch, err := Stage(files, p.Config)
+	if err == nil {
+		err = batch.Commit()
 	}
-	return undo, nil
+	if err != nil {
+		return undo, err
+	}
+	return append(undo, batch.Undo), nil
 }
 
 func (h Host) restore(p Plan, undo []func() error, cause error) error {

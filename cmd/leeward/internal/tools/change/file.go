@@ -11,7 +11,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	"leeward/cmd/leeward/internal/config"
-	"leeward/internal/util"
+	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/zones/textfile"
 )
 
@@ -22,6 +22,9 @@ type File struct {
 	IsSecret bool
 	Hide     bool // it may have secrets: if all can read it, it gets the owner and mode of the gossip key
 	KeepOld  bool // the former content stays as NAME.old
+
+	// Mode, if it is set, says who may use the file: see Permit. The text is then written as it is.
+	Mode fs.FileMode
 
 	exists  bool
 	before  string // as on the disk
@@ -47,82 +50,64 @@ func (f File) Exists() bool { return f.exists }
 
 func (f File) textBefore() string { return textfile.Text([]byte(f.before)) }
 
-// Changes reports whether the file would be written.
-func (f File) Changes() bool { return !f.exists || f.Text != f.textBefore() }
+// Deleted returns the file as one to remove.
+func (f File) Deleted() File {
+	f.Text, f.deletes = "", true
+	return f
+}
 
-func (f File) diff() string {
-	if f.IsSecret {
+// Changes reports whether the file would be written, or removed.
+func (f File) Changes() bool {
+	if f.deletes {
+		return f.exists
+	}
+	return !f.exists || f.Text != f.textBefore()
+}
+
+// diff returns what changes, without secrets.
+func (f File) diff(isConfiguration bool) string {
+	before, after := f.textBefore(), f.Text
+	isHidden := f.IsSecret
+	if isConfiguration {
+		var errBefore, errAfter error
+		mask := edit.NewMask()
+		before, errBefore = mask.Hide(before)
+		after, errAfter = mask.Hide(after)
+		isHidden = errBefore != nil || errAfter != nil
+	}
+
+	switch {
+	case isHidden && f.deletes:
+		return fmt.Sprintf("--- %s (it is removed)\n", f.Path)
+	case isHidden:
 		return fmt.Sprintf("+++ %s (its new content is secret)\n", f.Path)
 	}
-	text := string(diff.Diff(f.Path, []byte(f.textBefore()), f.Path, []byte(f.Text)))
+	text := string(diff.Diff(f.Path, []byte(before), f.Path, []byte(after)))
 	_, text, _ = strings.Cut(text, "\n") // the first line repeats the names
 	return text
 }
 
-// write gives the file its text, with the line ends that it had.
-func (f File) write(cfg *config.Config) error {
-	now, err := ReadFile(f.Path)
-	if err == nil && now.before != f.before {
-		err = fmt.Errorf("%s was edited meanwhile: repeat the command", f.Path)
+// content returns what to write, with the line ends that the file had.
+func (f File) content() string {
+	if f.Mode == 0 && strings.Contains(f.before, "\r\n") {
+		return strings.ReplaceAll(f.Text, "\n", "\r\n")
 	}
-	if err == nil && f.exists && f.KeepOld {
-		err = replace(f.Path+".old", f.before, f.access)
-	}
-	if err != nil {
-		return err
-	}
-
-	if f.deletes {
-		return os.Remove(f.Path)
-	}
-
-	access, err := f.nextAccess(cfg)
-	if err != nil {
-		return err
-	}
-	text := f.Text
-	if strings.Contains(f.before, "\r\n") {
-		text = strings.ReplaceAll(text, "\n", "\r\n")
-	}
-	return replace(f.Path, text, access)
+	return f.Text
 }
 
-// nextAccess returns who may use the file once it is written.
+// nextAccess returns who may use the file once it is written. cfg may be nil if the file exists, or has a Mode.
 func (f File) nextAccess(cfg *config.Config) (access, error) {
-	isNewSecret := f.IsSecret && !f.exists
-	isExposed := f.Hide && f.access.isPublic()
+	mustHide := (f.IsSecret || f.Hide) && f.access.isPublic()
 	switch {
-	case isNewSecret, isExposed:
+	case f.Mode != 0:
+		return access{mode: f.Mode, isNew: true}, nil
+	case mustHide, f.IsSecret && !f.exists:
 		return accessOf(cfg.Cluster.KeyFile)
 	case f.exists:
 		return f.access, nil
 	default:
 		return accessOf(cfg.Source.File)
 	}
-}
-
-func (f File) restore() error {
-	if !f.exists {
-		return os.Remove(f.Path)
-	}
-	return replace(f.Path, f.before, f.access)
-}
-
-// replace writes a file at once. A link stays, and its target is written.
-func replace(path, text string, access access) error {
-	path = resolved(path)
-	if _, err := MakeDirectory(nil, filepath.Dir(path)); err != nil {
-		return err
-	}
-
-	err := util.ReplaceFile(path, util.UniqueName, func(to *os.File) error {
-		_, err := to.WriteString(text)
-		return errors.Join(err, access.giveTo(to.Name()))
-	})
-	if err != nil {
-		return fmt.Errorf("cannot write %s: %w", path, util.WithoutPath(err))
-	}
-	return util.Sync(filepath.Dir(path))
 }
 
 // resolved returns a path without links, if the file exists.
@@ -133,12 +118,53 @@ func resolved(path string) string {
 	return path
 }
 
+// Try calls test with the root of a view of the file system, in which the files have their new texts.
+func Try(files []File, test func(root string) error) error {
+	root, err := os.MkdirTemp("", "leeward")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(root)
+
+	if err = mirror(root, files); err == nil {
+		err = test(root)
+	}
+	if err != nil {
+		return errors.New(strings.ReplaceAll(err.Error(), root, ""))
+	}
+	return nil
+}
+
+// KeyFiles returns the files that give a host a keyring.
+func KeyFiles(keyFile string, keys config.Keyring) (files []File, err error) {
+	paths, texts := keys.Texts(keyFile)
+	for i, path := range paths {
+		f, err := ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+
+		if strings.TrimSpace(f.Text) != strings.TrimSpace(texts[i]) {
+			f.Text = texts[i]
+		}
+		f.IsSecret = true
+		if texts[i] == "" {
+			f = f.Deleted()
+		}
+		files = append(files, f)
+	}
+	return files, nil
+}
+
 // mirror builds a view of the file system below root, in which the files have their new texts. All else is linked.
 func mirror(root string, files []File) error {
 	var moved []string
 	directories := map[string]bool{}
 	for _, f := range files {
 		moved = append(moved, f.Path, root+f.Path)
+		if pair, isKey := strings.CutSuffix(f.Path, ".private"); isKey { // a DNSSEC key may be named without it
+			moved = append(moved, pair, root+pair)
+		}
 		for dir := f.Path; dir != "/"; {
 			dir = filepath.Dir(dir)
 			directories[dir] = true
@@ -162,6 +188,12 @@ func mirror(root string, files []File) error {
 			if err := os.Symlink(path, root+path); err != nil && !errors.Is(err, fs.ErrExist) {
 				return err
 			}
+		}
+	}
+
+	for _, f := range files {
+		if f.deletes {
+			_ = os.Remove(root + f.Path) // it may be listed twice
 		}
 	}
 	return nil

@@ -113,8 +113,7 @@ func (z *Zone) Delete() (ZoneEdit, error) {
 	}
 
 	f, err := ReadFile(e.path)
-	f.Text, f.deletes = "", true
-	e.files = []File{f}
+	e.files = []File{f.Deleted()}
 	return e, err
 }
 
@@ -204,9 +203,15 @@ func (z *Zone) addToPatch(e *ZoneEdit, c edit.Change) {
 	isReplaced := func(old pdnsapi.Record) bool {
 		return slices.Contains([]edit.Record{c.From, c.To}, recordOf(*set, old))
 	}
+	content := c.To.Content()
+	if r.Type == dns.TypeSOA && len(set.Records) > 0 { // only its first field changes
+		_, rest, _ := strings.Cut(set.Records[0].Content, " ")
+		content += " " + rest
+	}
+
 	set.Records = slices.DeleteFunc(slices.Clone(set.Records), isReplaced)
 	if c.To != (edit.Record{}) {
-		set.Records = append(set.Records, pdnsapi.Record{Content: c.To.Content()})
+		set.Records = append(set.Records, pdnsapi.Record{Content: content})
 	}
 }
 

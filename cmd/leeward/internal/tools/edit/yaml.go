@@ -3,6 +3,7 @@
 //
 //	yaml.go       finds and changes values in a configuration
 //	host_only.go  adds the lines that are for one host only
+//	secrets.go    hides its secrets
 //	zone.go       changes the records in a zone file
 package edit
 

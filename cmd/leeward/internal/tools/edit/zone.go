@@ -21,7 +21,7 @@ type Record struct {
 	Name string // absolute, in lower case
 	Type uint16
 	TTL  uint32
-	Data string // of A, AAAA, NS and CNAME in lower case; the joined strings of TXT; "" for SOA
+	Data string // of A, AAAA, NS and CNAME in lower case; the joined strings of TXT; the primary server of SOA
 }
 
 // RecordOf converts a record.
@@ -34,6 +34,7 @@ func RecordOf(rr dns.RR) Record {
 	case *dns.TXT:
 		r.Data = usualSpelling(strings.Join(rr.Txt, ""))
 	case *dns.SOA: // each edit changes its serial
+		r.Data = strings.ToLower(rr.Ns)
 	default:
 		const headerFields = 4
 		fields := strings.SplitN(rr.String(), "\t", headerFields+1)
@@ -241,7 +242,14 @@ func (z *ZoneFile) editedLines(changes []Change) (lines map[string][]string, app
 
 func (z *ZoneFile) change(rewritten []string, c Change) {
 	for i, e := range z.entries {
-		if e.record == c.From {
+		switch {
+		case e.record != c.From:
+		case c.From.Type == dns.TypeSOA: // the raised serial comes later in the text, and stays
+			const primaryFromEnd = 7
+			words, _ := e.layout()
+			s := words[len(words)-primaryFromEnd]
+			rewritten[i] = rewritten[i][:s.from] + c.To.Data + rewritten[i][s.to:]
+		default:
 			rewritten[i] = e.with(c.To) + strings.TrimPrefix(rewritten[i], e.Text) // siblings stay
 		}
 	}

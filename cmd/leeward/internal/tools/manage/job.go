@@ -17,6 +17,8 @@ type job struct {
 	again   string // the command
 	leaving string // name of a node that need not take part; "": none
 
+	removed *server // a node whose disk must stay out from now on; nil: none
+
 	drains []api.DrainRequest // for addresses that the job brings in
 
 	changedConfig bool
@@ -34,6 +36,12 @@ func (j *job) run(ctx context.Context, editConfig func(*edit.YAML), records reco
 	j.changedConfig = main.Changes()
 
 	plan := change.Plan{Config: j.cfg, Settings: []change.File{main}, Drains: j.drains}
+	keyFiles, err := j.keyFiles()
+	if err != nil {
+		return err
+	}
+	plan.Settings = append(plan.Settings, keyFiles...)
+
 	for _, z := range j.zones {
 		changes, err := records(z)
 		switch {

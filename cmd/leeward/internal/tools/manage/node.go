@@ -13,6 +13,7 @@
 //	wait.go     waits until no visitor comes that way
 //	servers.go  adds, replaces and removes a server
 //	job.go      the part that these three have in common
+//	keys.go     gives the cluster a new gossip key when a server leaves
 //	drains.go   keeps visitors away from a new server, if they are kept away from the old one
 //	records.go  what that means for the records
 //	steps.go    what the user does afterwards

@@ -152,6 +152,8 @@ func (m move) isRemoval() bool { return len(m.next.Addresses) == 0 }
 
 func (m move) isOld(a netip.Addr) bool { return slices.Contains(m.old.Addresses, a) }
 
+func (m move) isNext(a netip.Addr) bool { return slices.Contains(m.next.Addresses, a) }
+
 // isOwnHost reports whether a name server is the old server: by its addresses if a zone has them, or else by its name.
 func (m move) isOwnHost(host string) bool {
 	if addresses := m.addresses[host]; len(addresses) > 0 {
@@ -184,6 +186,8 @@ func (m move) changes(z *change.Zone) (changes []edit.Change, err error) {
 			names = append(names, r.Name)
 		case r.Type == dns.TypeNS && m.isRemoval() && slices.Contains(m.hosts, r.Data):
 			changes = append(changes, edit.Change{From: r})
+		case r.Type == dns.TypeSOA && m.isRemoval() && m.isOwnHost(r.Data):
+			changes = append(changes, m.primaryChange(z, r)...)
 		}
 	}
 
@@ -203,6 +207,19 @@ func (m move) changes(z *change.Zone) (changes []edit.Change, err error) {
 		changes = append(changes, setAddresses(records, name, records[0].TTL, wanted)...)
 	}
 	return changes, nil
+}
+
+// primaryChange lets an SOA record name a server that stays: this node, or else another name server. Registries and
+// nsupdate look that name up.
+func (m move) primaryChange(z *change.Zone, soa edit.Record) []edit.Change {
+	for _, host := range targetsOf(slices.Concat(m.nameServersOf(z, m.cfg.Node.Name), nameServers(z))) {
+		if !slices.Contains(m.hosts, host) {
+			next := soa
+			next.Data = host
+			return []edit.Change{{From: soa, To: next}}
+		}
+	}
+	return nil
 }
 
 func (m move) policyChange(r edit.Record) []edit.Change {

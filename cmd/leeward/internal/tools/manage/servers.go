@@ -178,6 +178,10 @@ func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) er
 	if err := checkFamilies(oldWord, old, next); err != nil {
 		return err
 	}
+	if !n.mentions(old) && isListed && !n.wasNode(old) {
+		return change.Refuse("nothing was changed: no node has had the address %s, and %s is that of %s. "+
+			"If you meant the opposite: leeward node replace %[2]s %[1]s", oldWord, newWord, next.Name)
+	}
 	if !n.mentions(old) {
 		n.Printf("No node and no record has %s, and %s is in use already. "+
 			"If you meant the opposite: leeward node replace %[2]s %[1]s\n", oldWord, newWord)
@@ -190,7 +194,7 @@ func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) er
 	}
 
 	job := job{node: n, again: "leeward node replace " + wordOf(old) + " " + newWord, leaving: old.Name}
-	job.drains = m.drains()
+	job.drains, job.removed = m.drains(), n.leftBehind(ctx, next)
 	if err := job.run(ctx, func(y *edit.YAML) { n.replaceEntry(y, next) }, m.changes); err != nil {
 		return err
 	}
@@ -245,12 +249,9 @@ func (n *node) replaceEntry(y *edit.YAML, next server) {
 	path, old := n.entryPath(next.Name), n.listed()[at]
 	y.SetList(path+".addresses", util.Map(next.Addresses, netip.Addr.String))
 
-	isOtherHost := !slices.ContainsFunc(old.Addresses, func(a netip.Addr) bool {
-		return slices.Contains(next.Addresses, a)
-	})
 	if next.Local.IsValid() && next.Local != old.Local {
 		y.Set(path+".local", edit.Scalar(next.Local.String()))
-	} else if !next.Local.IsValid() && isOtherHost {
+	} else if !next.Local.IsValid() && isOtherHost(old, next) {
 		y.Remove(path + ".local")
 	}
 	n.admit(y, next)
@@ -276,8 +277,11 @@ func RemoveNode(ctx context.Context, h change.Host, word string) error {
 		return n.refuseSelf()
 	}
 	if held := n.zonesOn(old.Name); len(held) > 0 {
-		return change.Refuse("nothing was changed: %s has the file of zone %s. First move it to this host: "+
-			"leeward zone convert %[2]s --to file", old.Name, held[0].Name())
+		commands := util.Map(held, func(z *change.Zone) string {
+			return "leeward zone convert " + z.Name() + " --to file"
+		})
+		return change.Refuse("nothing was changed: %s has the file of zone %s. First move each to this host:\n%s",
+			old.Name, util.FirstFew(util.Map(held, (*change.Zone).Name), 3, " and "), strings.Join(commands, "\n"))
 	}
 
 	m := newMove(n, old, server{})
@@ -286,6 +290,9 @@ func RemoveNode(ctx context.Context, h change.Host, word string) error {
 	}
 
 	job := job{node: n, again: "leeward node remove " + word, leaving: old.Name}
+	if at := slices.Index(n.otherThan(), old.Name); at >= 0 && !n.runs(old.Name) {
+		job.removed = &n.listed()[at]
+	}
 	if err := job.run(ctx, func(y *edit.YAML) { n.removeEntry(y, old.Name) }, m.changes); err != nil {
 		return err
 	}

@@ -175,6 +175,7 @@ func (j *job) stepsOfReplace(m move) error {
 	})
 
 	j.addSync(&s, j.otherThan(j.cfg.Node.Name, name))
+	j.addKeyByHand(&s)
 	switch {
 	case name == "" || name == j.cfg.Node.Name:
 	case hasJoined:
@@ -199,6 +200,7 @@ func (j *job) stepsOfReplace(m move) error {
 		s.add("Keep the old web server running until it gets no more visitors.")
 	}
 	j.print(s)
+	j.printSecrets()
 	j.printRemaining(m)
 	return nil
 }
@@ -208,6 +210,9 @@ func (j *job) addHandOver(s *steps, m move) {
 	name, old := m.next.Name, m.old.Addresses[0]
 	if len(j.zonesOn(name)) > 0 && j.runs(name) {
 		s.add("To keep the comments in the zone files, copy /etc/leeward/zones from %s to the new host.", old)
+	}
+	if m.isNext(old) { // the command was repeated with the node's name
+		return
 	}
 	s.add("On %s, if it still runs: %s\n"+
 		"   If that host stays, and only its address changes, run \"leeward sync\" there instead of this and "+
@@ -223,6 +228,7 @@ func (j *job) stepsOfRemove(m move) error {
 	} else {
 		j.addSync(&s, j.otherThan(j.cfg.Node.Name, name))
 	}
+	j.addKeyByHand(&s)
 	if d := j.status.Dynamic; name != "" && d != nil && !d.Majority {
 		s.add("To take changes from the console and the API without %s, run here: leeward recover", name)
 	}
@@ -244,6 +250,7 @@ func (j *job) stepsOfRemove(m move) error {
 	}
 
 	j.print(s)
+	j.printSecrets()
 	if names := m.leftWithOneServer(); len(names) > 0 {
 		j.Printf("warning: these names now have one server, and no failover:%s\n", listOf(names))
 	}

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,14 +58,16 @@ func Sync(ctx context.Context, h change.Host, o SyncOptions) error {
 	if !from.Same {
 		relation = historyOf(cfg).Compare(from.History)
 	}
-	if relation == share.Same {
-		return keep(h, "This host has the same settings as "+from.Node.Name+".")
-	}
-	if relation == share.Newer && o.From == "" {
-		return keep(h, "This host has newer settings than "+from.Node.Name+`. Run "leeward sync" there.`)
-	}
 
 	s := syncing{Host: h, cfg: cfg, from: from, losesEdit: relation != share.Older, confirm: o.Confirm}
+	s.keys = share.NewestKeys(state.Directory(cfg.State.Directory).Keyring(cfg.Cluster), answers)
+	if relation == share.Same {
+		return s.keep("This host has the same settings as " + from.Node.Name + ".")
+	}
+	if relation == share.Newer && o.From == "" {
+		return s.keep("This host has newer settings than " + from.Node.Name + `. Run "leeward sync" there.`)
+	}
+
 	s.keepsOld = s.losesEdit || historyOf(cfg).Has(from.Settings.Digest())
 	return s.take()
 }
@@ -135,36 +138,54 @@ func source(h change.Host, answers []share.Answer) (*share.Answer, error) {
 	return newest, nil
 }
 
-// keep leaves the files as they are, and makes sure that the server uses them.
-func keep(h change.Host, why string) error {
-	err := h.CatchUp()
-	if h.Result.Changed {
-		h.Printf("The server has now loaded the files of this host.\n")
-	}
-	if err == nil {
-		h.Printf("%s\n", why)
-	}
-	return err
-}
-
 // syncing replaces the settings of this host.
 type syncing struct {
 	change.Host
 	cfg       *config.Config
 	from      *share.Answer
-	losesEdit bool // this host has an edit that the other lacks
-	keepsOld  bool // it loses an edit, or goes back to earlier settings, perhaps from a backup
+	keys      config.Keyring // the newest
+	losesEdit bool           // this host has an edit that the other lacks
+	keepsOld  bool           // it loses an edit, or goes back to earlier settings, perhaps from a backup
 	confirm   func(question string) error
+}
+
+// keep leaves the settings as they are, takes the newest gossip key, and makes sure that the server uses the files.
+func (s syncing) keep(why string) error {
+	keyFiles, err := s.keyFiles()
+	if err == nil {
+		err = s.Commit(change.Plan{Config: s.cfg, Settings: keyFiles})
+	}
+	if err == nil {
+		err = s.CatchUp()
+	}
+
+	if s.Result.Changed {
+		s.Printf("The server has now loaded the files of this host.\n")
+	}
+	if err == nil {
+		s.Printf("%s\n", why)
+	}
+	return err
+}
+
+// keyFiles returns the files of the gossip key. They are left to the owner unless a server was removed.
+func (s syncing) keyFiles() ([]change.File, error) {
+	if len(s.keys.Removed) == 0 {
+		return nil, nil
+	}
+	return change.KeyFiles(s.cfg.Cluster.KeyFile, s.keys)
 }
 
 func (s syncing) take() error {
 	files, err := s.files()
-	if err != nil {
+	keyFiles, unread := s.keyFiles()
+	if err := cmp.Or(err, unread); err != nil {
 		return change.Refuse("nothing was changed: %w", err)
 	}
 
 	review := func(next *config.Config) error { return s.review(next, files[1:]) }
-	if err := s.Commit(change.Plan{Config: s.cfg, Settings: files, Review: review}); err != nil {
+	plan := change.Plan{Config: s.cfg, Settings: slices.Concat(files, keyFiles), Review: review}
+	if err := s.Commit(plan); err != nil {
 		return err
 	}
 	if err := s.CatchUp(); err != nil { // an earlier edit may still need a new process
@@ -219,6 +240,10 @@ func (s syncing) review(next *config.Config, secrets []change.File) error {
 		return fmt.Errorf("with the settings of %s, %s would not fit this host. On each host that sets this key, "+
 			"end its line with %q, and reload", name, key, strings.TrimSpace(share.HostOnly))
 	}
+	if now, then := s.cfg.State.Directory, next.State.Directory; !s.mayKeepState(next) {
+		return fmt.Errorf("with the settings of %s, state.directory is %s, where the server cannot write. "+
+			"Make that directory with the owner of %s", name, then, now)
+	}
 	named := share.SettingsOf(next).Secrets
 	for sent := range s.from.Settings.Secrets {
 		if _, isNamed := named[sent]; !isNamed {
@@ -251,6 +276,12 @@ func (s syncing) review(next *config.Config, secrets []change.File) error {
 	return s.confirm("Take the settings of " + name + "?")
 }
 
+// mayKeepState reports whether the server can write in the state directory of a configuration.
+func (s syncing) mayKeepState(next *config.Config) bool {
+	now, then := s.cfg.State.Directory, next.State.Directory
+	return then == "" || next.Process.User != s.cfg.Process.User || change.MayWriteLike(now, then)
+}
+
 // foreignKey returns a key whose new value would turn this node into another one, or "".
 func (s syncing) foreignKey(next *config.Config) string {
 	isNewTo := func(old []netip.AddrPort, a netip.AddrPort) bool {
@@ -274,7 +305,7 @@ func (s syncing) foreignKey(next *config.Config) string {
 		return "cluster.advertise"
 	case isNewTo([]netip.AddrPort{s.cfg.Cluster.Listen}, next.Cluster.Listen):
 		return "cluster.listen"
-	case !slices.Equal(next.Cluster.Key, s.cfg.Cluster.Key):
+	case !slices.Equal(next.Cluster.Key, s.keys.Key):
 		return "cluster.key_file"
 	}
 	return ""

@@ -9,23 +9,9 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
+
+	"leeward/cmd/leeward/internal/tools/change"
 )
-
-// serverUser is the user and the group of the service.
-const serverUser = "leeward"
-
-// permit sets the group and mode. Only the owner can read a secret, and the group leeward if root has written it.
-func (f file) permit(path string) error {
-	mode := f.Mode & 0o700
-	if f.Mode&0o004 != 0 {
-		mode = f.Mode & 0o755
-	} else if group, missing := user.LookupGroup(serverUser); missing == nil && os.Geteuid() == 0 {
-		if gid, invalid := strconv.Atoi(group.Gid); invalid == nil && os.Chown(path, -1, gid) == nil {
-			mode |= mode & 0o500 >> 3
-		}
-	}
-	return os.Chmod(path, mode)
-}
 
 // letServerRead gives the server's group access to an existing file, unless the server can read it already.
 func (h Installer) letServerRead(path string) error {
@@ -38,7 +24,7 @@ func (h Installer) letServerRead(path string) error {
 		return err
 	}
 
-	if err := (file{Mode: before.Mode()&0o700 | 0o400}).permit(path); err != nil {
+	if err := change.Permit(path, before.Mode()&0o700|0o400); err != nil {
 		return err
 	}
 	after, err := os.Stat(path)
@@ -48,7 +34,7 @@ func (h Installer) letServerRead(path string) error {
 
 	if after.Mode() != before.Mode() || ownerOf(after).Gid != ownerOf(before).Gid {
 		h.Result.Changed = true
-		h.Printf("The server could not read %s. It now has the group %s, and mode %04o.\n", path, serverUser,
+		h.Printf("The server could not read %s. It now has the group %s, and mode %04o.\n", path, change.ServerUser,
 			after.Mode().Perm())
 	}
 	return nil
@@ -57,7 +43,7 @@ func (h Installer) letServerRead(path string) error {
 // isClosedToServer reports whether the server's user exists, and cannot read a file. It tries that as the user, because
 // the mode does not show an ACL.
 func isClosedToServer(path string) (bool, error) {
-	server, err := user.Lookup(serverUser)
+	server, err := user.Lookup(change.ServerUser)
 	if errors.As(err, new(user.UnknownUserError)) {
 		return false, nil
 	} else if err != nil {

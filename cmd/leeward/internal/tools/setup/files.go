@@ -20,11 +20,13 @@ import (
 
 	"golang.org/x/term"
 
+	"leeward/cluster"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/share"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/internal/util"
+	"leeward/zones/textfile"
 )
 
 const (
@@ -48,8 +50,34 @@ func (f file) isZone() bool { return filepath.Ext(f.Name) == ".zone" }
 
 const public, secret fs.FileMode = 0o644, 0o640
 
-// createAll creates all files in a directory, or none. After a kill, each is whole, and the first exists only if all do.
-func createAll(dir string, files []file) (err error) {
+// isAbsent reports whether a file must not exist. No secret line has such a file.
+func (f file) isAbsent() bool { return f.Mode == 0 }
+
+// in returns the change that puts the file into a directory.
+func (f file) in(dir string) (change.File, error) {
+	c, err := change.ReadFile(filepath.Join(dir, f.Name))
+	if f.isAbsent() {
+		return c.Deleted(), err
+	}
+	c.Text, c.Mode = f.Text, f.Mode
+	return c, err
+}
+
+// changesFor returns the changes that put files into a directory. The first file is written last, so that it exists
+// only if all do.
+func changesFor(dir string, files []file) (changes []change.File, err error) {
+	for _, f := range slices.Concat(files[min(1, len(files)):], files[:min(1, len(files))]) {
+		c, err := f.in(dir)
+		if err != nil {
+			return nil, err
+		}
+		changes = append(changes, c)
+	}
+	return changes, nil
+}
+
+// createAll creates all files in a directory, or none.
+func createAll(dir string, files []file) error {
 	var existing []string
 	for _, f := range files {
 		if _, err := os.Lstat(filepath.Join(dir, f.Name)); err == nil && f.Name != state.NewFile {
@@ -61,54 +89,87 @@ func createAll(dir string, files []file) (err error) {
 			"Choose another directory with --out, or use --install", strings.Join(existing, ", "))
 	}
 
-	var made []string
-	for _, f := range slices.Backward(files) {
-		path := filepath.Join(dir, f.Name)
-		if made, err = change.MakeDirectory(made, filepath.Dir(path)); err == nil {
-			err = util.ReplaceFile(path, util.UniqueName, f.fill)
-		}
-		if err != nil {
-			for _, path := range slices.Backward(made) {
-				err = errors.Join(err, os.Remove(path))
-			}
-			return fmt.Errorf("nothing was written: %w", err)
-		}
-		made = append(made, path)
+	var batch *change.Batch
+	changes, err := changesFor(dir, files)
+	if err == nil {
+		batch, err = change.Stage(changes, nil)
+	}
+	if err == nil {
+		err = batch.Commit()
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was written: %w", err)
 	}
 	return nil
 }
 
-func (f file) fill(to *os.File) error {
-	_, err := to.WriteString(f.Text)
-	return errors.Join(err, f.permit(to.Name()))
+// namesOf returns the files in the directory of a configuration that some of its values name, except zones. They need
+// not exist.
+func namesOf(source *config.Source, values []config.Value) (names []string) {
+	for _, v := range values {
+		for _, path := range v.Files {
+			name, _ := filepath.Rel(filepath.Dir(source.File), path) // after an error, it is not local
+			if !filepath.IsLocal(name) || filepath.Ext(name) == ".zone" {
+				continue
+			}
+
+			names = util.AppendNew(names, name)
+			if v.IsGossipKey() {
+				names = append(names, config.NextKeyFile(name), config.RemovedFile(name))
+			}
+		}
+	}
+	return names
 }
 
-// readShared returns the configuration in dir, followed by the files there that it names, except zones.
-func readShared(dir string) ([]file, error) {
-	names, files := []string{configName}, []file{}
-	for i := 0; i < len(names); i++ {
-		path := filepath.Join(dir, names[i])
+// readFiles returns the configuration in dir, followed by those of some files that exist.
+func readFiles(dir string, names []string) (files []file, err error) {
+	for _, name := range util.Unique([]string{configName}, names) {
+		path := filepath.Join(dir, name)
 		info, err := os.Stat(path)
-		if i > 0 && (err != nil || !info.Mode().IsRegular() || !filepath.IsLocal(names[i]) || filepath.Ext(path) == ".zone") {
+		if name != configName && (err != nil || !info.Mode().IsRegular()) {
 			continue
 		}
+
 		text, unread := os.ReadFile(path)
 		if err := cmp.Or(err, unread); err != nil {
 			return nil, err
 		}
-
-		if files = append(files, file{names[i], string(text), info.Mode()}); i == 0 {
-			for _, word := range regexp.MustCompile(`#.*|[^\s"',{}\[\]]+`).FindAllString(string(text), -1) {
-				word = filepath.Clean(strings.TrimPrefix(word, dir+"/"))
-				names = util.AppendNew(names, word, config.NextKeyFile(word))
-				pair := strings.TrimSuffix(strings.TrimSuffix(word, ".key"), ".private") // a DNSSEC key has two files
-				if _, err := os.Stat(filepath.Join(dir, pair+".private")); err == nil {
-					names = util.AppendNew(names, pair+".private", pair+".key")
-				}
-			}
-		}
+		files = append(files, file{name, string(text), info.Mode()})
 	}
 	return files, nil
+}
+
+// keyringOf returns the gossip keys among some files. Those that are missing or invalid are nil.
+func keyringOf(files []file) (k config.Keyring) {
+	for _, f := range files {
+		text := textfile.Text([]byte(f.Text))
+		switch f.Name {
+		case keyName:
+			k.Key, _ = cluster.ParseKey(text)
+		case config.NextKeyFile(keyName):
+			k.Next, _ = cluster.ParseKey(text)
+		case config.RemovedFile(keyName):
+			k.Removed, _ = config.ParseRemoved(text)
+		}
+	}
+	return k
+}
+
+// withKeyring returns files with other gossip keys, if a server was removed and the files have a key.
+func withKeyring(files []file, k config.Keyring) []file {
+	if len(k.Removed) == 0 || keyringOf(files).Key == nil {
+		return files
+	}
+
+	names, texts := k.Texts(keyName)
+	files = util.Filter(files, func(f file) bool { return !slices.Contains(names, f.Name) })
+	for i, name := range names {
+		if texts[i] != "" {
+			files = append(files, file{name, texts[i], secret})
+		}
+	}
+	return files
 }
 
 // The secret line has no zones: they would be out of date when a host needs them again.
@@ -134,14 +195,19 @@ func withoutDate(files []file) (_ []file, isOld bool) {
 func Line(h change.Host) (string, error) { return Installer{Host: h}.line(time.Now()) }
 
 func (h Installer) line(date time.Time) (string, error) {
-	files, err := readShared(h.directory())
-	if err == nil {
-		_, err = h.load(h.directory())
+	if _, err := os.Stat(h.File); err != nil {
+		return "", err
 	}
+	cfg, err := h.load(h.directory())
+	if err != nil {
+		return "", err
+	}
+	files, err := readFiles(h.directory(), namesOf(cfg.Source, share.ValuesOf(cfg.Source)))
 	if err != nil {
 		return "", err
 	}
 
+	files = withKeyring(files, state.Directory(cfg.State.Directory).Keyring(cfg.Cluster))
 	files[0].Text = share.WithoutHostOnly(files[0].Text)
 	line := pack(dated(files, date))
 	if len(line) >= mostInLine || unpack(line) == nil {
@@ -185,7 +251,10 @@ func readLine(in *os.File, prompt io.Writer) ([]file, error) {
 	}
 
 	var text []byte
-	for r, ended := bufio.NewReader(io.LimitReader(in, mostInLine)), false; !ended; {
+	for r, ended := bufio.NewReaderSize(in, readAtOnce), false; !ended; {
+		if len(text) > mostInLine {
+			return nil, change.Refuse("the input has more than 1 MiB, so it is no secret line. %s", printAgain)
+		}
 		c, err := r.ReadByte()
 		const ctrlC, ctrlD = 3, 4
 		if c == ctrlC {
@@ -195,7 +264,8 @@ func readLine(in *os.File, prompt io.Writer) ([]file, error) {
 		// What follows an early end would go to the shell. One empty line is no end: terminals paste CRLF as two CRs.
 		isBreak := c == '\r' || c == '\n'
 		isEmpty := isBreak && bytes.HasSuffix(text, []byte{c, c})
-		if ended = err != nil || c == ctrlD || before != nil && isEmpty; ended || isBreak {
+		ended = err != nil || c == ctrlD || before != nil && isEmpty
+		if ended || (isBreak && isLastBreak(r)) {
 			if files := unpack(string(text)); files != nil {
 				fmt.Fprint(prompt, "The line is complete.\r\n")
 				return files, nil
@@ -204,6 +274,15 @@ func readLine(in *os.File, prompt io.Writer) ([]file, error) {
 		text = append(text, c)
 	}
 	return nil, change.Refuse("the secret line is missing, cut or changed. %s", printAgain)
+}
+
+const readAtOnce = 64 << 10 // octets
+
+// isLastBreak reports whether no further line has arrived. Trying the text after each line would take minutes for a
+// long one.
+func isLastBreak(r *bufio.Reader) bool {
+	rest, _ := r.Peek(r.Buffered()) // these have arrived
+	return !bytes.ContainsAny(rest, "\r\n")
 }
 
 const printAgain = "To get the line, run this on the other host: leeward join --print"

@@ -16,6 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/share"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/internal/util"
@@ -129,13 +131,50 @@ func TestOldLineSetsUpNoHost(t *testing.T) {
 	}
 }
 
+// The line has the files that shared lines name. The name of another file in a comment, or in another name, is none.
 func TestLineHasNamedFiles(t *testing.T) {
 	dir := t.TempDir()
-	text := "a: {b: ./a.key, c: [\"" + dir + "/d/b.key\", K.private, a.zone, d]} # old.key\n"
-	files := util.Map(strings.Fields("leeward.yaml a.key a.key.next d/b.key K.private K.key a.zone old.key"),
-		func(name string) file { return file{name, text, public} })
+	text := `cluster: {key_file: ./gossip.key, nodes: [{name: ns1, addresses: 192.0.2.10}]} # old.url
+incidents:
+  webhooks:
+    - {name: a, url_file: "` + dir + `/d/all.url"}
+    - {name: b, url_file: l.url} # this host only
+zones: {directory: ., files: [{origin: a.example, file: a.zone}]}
+`
+	files := []file{{configName, text, public}, {keyName, cluster.NewKey(), secret}}
+	files = append(files, file{"gossip.key.next", cluster.NewKey(), secret})
+	for _, name := range []string{"d/all.url", "l.url", "old.url", "a.zone"} {
+		files = append(files, file{name, "https://example.com/" + name, secret})
+	}
 	must(t, createAll(dir, files))
-	if got, err := readShared(dir); !slices.Equal(got, files[:6]) {
-		t.Errorf("%v, %v", got, err)
+
+	load := func(file string) (*config.Config, error) {
+		return config.Load(config.Options{File: file, HostName: "ns1"})
+	}
+	line, err := Line(change.Host{File: filepath.Join(dir, configName), Load: load})
+	must(t, err)
+	got := util.Map(unpack(line), func(f file) string { return f.Name })
+	if want := strings.Fields("leeward.yaml gossip.key gossip.key.next d/all.url date"); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+
+	cfg, err := load(filepath.Join(dir, configName))
+	must(t, err)
+	if secrets := share.SettingsOf(cfg).Secrets; len(secrets) != 1 || secrets["d/all.url"] == "" {
+		t.Errorf("sync hands out %q", secrets)
+	}
+}
+
+func TestLongInputIsRefused(t *testing.T) {
+	for size, want := range map[int]string{mostInLine / 2: "is missing", mostInLine: "more than 1 MiB"} {
+		path := filepath.Join(t.TempDir(), "input")
+		must(t, os.WriteFile(path, []byte(strings.Repeat("a\n", size)), 0o600))
+		in, err := os.Open(path)
+		must(t, err)
+		defer in.Close()
+
+		if _, err := readLine(in, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%d lines: %v", size, err)
+		}
 	}
 }

@@ -22,13 +22,15 @@ import (
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/journal"
+	"leeward/zones/textfile"
 )
 
 // Installer puts files into service on this host. It needs root.
 type Installer struct {
 	change.Host
 
-	replaces []string // files that may change; the former ones are kept as NAME.old
+	replaces      []string // files that may change; the former ones are kept as NAME.old
+	takesSettings bool     // all files are replaced by those of the other nodes
 }
 
 // Init installs the files of a plan on its primary, and returns what to do on the other hosts.
@@ -38,7 +40,6 @@ func (h Installer) Init(ctx context.Context, s Plan, resolvers []netip.AddrPort)
 			`give each server with the address that "ip address" shows there, as in %[1]s,10.0.0.5`, p.addresses()[0])
 	}
 
-	s.notify = strings.Replace(s.notify, "https://ntfy.sh/", "ntfy://ntfy.sh/", 1)
 	if h.isSetUp() {
 		err = h.initAgain(ctx, s)
 	} else {
@@ -348,32 +349,28 @@ func (h Installer) load(dir string) (*config.Config, error) {
 }
 
 // try returns the configuration that files would give.
-func (h Installer) try(files []file) (*config.Config, error) {
+func (h Installer) try(files []file) (cfg *config.Config, err error) {
 	if !slices.ContainsFunc(files, h.isFree) {
 		return h.load(h.directory())
 	}
-	dir, err := os.MkdirTemp("", "leeward")
+	changes, err := changesFor(h.directory(), files)
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(dir)
 
-	files = slices.Clone(files)
-	files[0].Text = strings.ReplaceAll(files[0].Text, h.directory()+"/", dir+"/")
-	if err := createAll(dir, files); err != nil {
-		return nil, err
-	}
-	cfg, err := h.load(dir)
-	if err == nil {
-		cfg.Zones.Directory = strings.Replace(cfg.Zones.Directory, dir, h.directory(), 1)
-	}
+	err = change.Try(changes, func(root string) (err error) {
+		if cfg, err = h.load(root + h.directory()); err == nil {
+			cfg.Zones.Directory = strings.TrimPrefix(cfg.Zones.Directory, root)
+		}
+		return err
+	})
 	return cfg, err
 }
 
-// write replaces the example by the files. If that changes anything, it first stops the server.
+// write replaces the example by the files.
 func (h Installer) write(cfg *config.Config, files []file) error {
 	for _, f := range files {
-		if h.isFree(f) && !h.rewrites(f) {
+		if f.isAbsent() || (h.isFree(f) && !h.rewrites(f)) {
 			continue
 		}
 		if err := h.letServerRead(h.path(f.Name)); err != nil {
@@ -382,12 +379,7 @@ func (h Installer) write(cfg *config.Config, files []file) error {
 	}
 
 	fresh := util.Filter(files, h.isFree)
-	if hasService() && (len(fresh) > 0 || h.isExample(exampleZone)) {
-		if err := systemctl("stop"); err != nil {
-			return err
-		}
-	}
-	if err := h.removeExample(cfg); err != nil {
+	if err := h.create(cfg, fresh); err != nil {
 		return err
 	}
 
@@ -395,10 +387,7 @@ func (h Installer) write(cfg *config.Config, files []file) error {
 	if len(made) > 0 {
 		h.Result.Changed = true
 	}
-	if err != nil {
-		return err
-	}
-	return h.create(fresh)
+	return err
 }
 
 // rewrites reports whether a file is the owner's configuration, and gets lines for this host.
@@ -407,42 +396,54 @@ func (h Installer) rewrites(f file) bool {
 	return f.Name == configName && isOwners && slices.Contains(h.replaces, configName)
 }
 
-func (h Installer) removeExample(cfg *config.Config) error {
-	if h.isExample(exampleZone) { // the server would go on to serve its saved copy
-		h.Result.Changed = true
-		saved := journal.Directory(filepath.Join(cfg.State.Directory, "zones"))
-		if err := cmp.Or(saved.Drop(zones.HostName("example")), os.Remove(h.path(exampleZone))); err != nil {
-			return err
-		}
+// create writes files in place of the example, and keeps those that they replace as NAME.old. It stops the server once
+// the disk has taken them.
+func (h Installer) create(cfg *config.Config, files []file) error {
+	hasExample := h.isExample(exampleZone)
+	changes, err := h.changesFor(files)
+	if err != nil || len(changes) == 0 {
+		return err
+	}
+	batch, err := change.Stage(changes, cfg)
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
 	}
 
-	if h.isExample(configName) {
-		return os.Remove(h.path(configName))
+	if hasService() {
+		err = systemctl("stop")
+	}
+	if err == nil && hasExample { // the server would go on to serve its saved copy
+		h.Result.Changed = true
+		err = journal.Directory(filepath.Join(cfg.State.Directory, "zones")).Drop(zones.HostName("example"))
+	}
+	if err != nil {
+		batch.Discard()
+		return err
+	}
+	if err := batch.Commit(); err != nil {
+		return err
+	}
+
+	lasting := util.Filter(files, func(f file) bool { return f.Name != state.NewFile && !f.isAbsent() })
+	if len(lasting) > 0 {
+		reportWritten(h.Host, h.directory(), lasting)
 	}
 	return nil
 }
 
-// create writes files, and keeps those that they replace as NAME.old. The configuration keeps its owner and mode.
-func (h Installer) create(files []file) (err error) {
-	isRewrite := slices.ContainsFunc(files, h.rewrites)
-	for _, f := range files {
-		if err == nil && slices.Contains(h.replaces, f.Name) && h.text(f.Name) != "" {
-			err = os.Rename(h.path(f.Name), h.path(f.Name)+".old")
+// changesFor returns the changes that install files. The owner's configuration keeps its owner and mode.
+func (h Installer) changesFor(files []file) ([]change.File, error) {
+	if h.isExample(exampleZone) {
+		files = append(slices.Clip(files), file{Name: exampleZone})
+	}
+	changes, err := changesFor(h.directory(), files)
+
+	for i, c := range changes {
+		name, _ := filepath.Rel(h.directory(), c.Path) // it is below the directory
+		changes[i].KeepOld = slices.Contains(h.replaces, name) && h.text(name) != "" && !h.isExample(name)
+		if h.rewrites(file{Name: name}) && !h.takesSettings {
+			changes[i].Text, changes[i].Mode = textfile.Text([]byte(c.Text)), 0
 		}
 	}
-	if err == nil {
-		err = createAll(h.directory(), files)
-	}
-	if err == nil && isRewrite {
-		err = change.CopyAccess(h.path(configName), h.path(configName)+".old")
-	}
-	for _, f := range files {
-		err = cmp.Or(err, util.Sync(filepath.Dir(h.path(f.Name))))
-	}
-
-	lasting := util.Filter(files, func(f file) bool { return f.Name != state.NewFile })
-	if err == nil && len(lasting) > 0 {
-		reportWritten(h.Host, h.directory(), lasting)
-	}
-	return err
+	return changes, err
 }

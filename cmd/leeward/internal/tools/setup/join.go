@@ -22,10 +22,12 @@ import (
 	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/internal/util"
 	"leeward/zones"
+	"leeward/zones/textfile"
 )
 
 // Join installs the files of a secret line or, if they were copied, those in the directory. A host that is set up keeps
-// its settings. A new one gets the newest settings of the other nodes, which may be newer than the line.
+// its settings. A new one gets the newest settings of the other nodes, which may be newer than the line. So does one
+// whose gossip key is from before a removal: it was removed itself, or was restored from a snapshot.
 func (h Installer) Join(ctx context.Context, in *os.File, copied bool) error {
 	if copied {
 		return h.joinAgain(ctx, nil)
@@ -36,10 +38,12 @@ func (h Installer) Join(ctx context.Context, in *os.File, copied bool) error {
 		return err
 	}
 	files, isOld := withoutDate(files)
-	if h.isSetUp() {
+	h.takesSettings = h.hasFormerKey(keyringOf(files))
+	if h.isSetUp() && !h.takesSettings {
 		return h.joinAgain(ctx, files)
 	}
 
+	files = h.replacing(files)
 	peers, err := h.askPeers(ctx, files)
 	if err == nil {
 		files, err = newestFiles(files, isOld, peers)
@@ -48,31 +52,95 @@ func (h Installer) Join(ctx context.Context, in *os.File, copied bool) error {
 		return err
 	}
 
-	for _, f := range files[1:] {
-		if f.Name != keyName && h.text(f.Name) != f.Text { // left from an earlier configuration
-			h.replaces = append(h.replaces, f.Name)
+	files = h.replacing(withKeyring(files, share.NewestKeys(keyringOf(files), peers)))
+	if h.takesSettings && h.text(configName) != "" {
+		if files[0].Text, err = h.withOwnLines(files); err != nil {
+			return change.Refuse("nothing was changed: cannot keep the lines for this host: %w", err)
 		}
+		h.Printf("The files of this host are from before a server was removed. They are kept as NAME.old.\n")
 	}
 	return h.install(ctx, files, peers)
 }
 
+func (h Installer) ownKeyring() config.Keyring {
+	names, _ := config.Keyring{}.Texts(keyName)
+	return keyringOf(util.Map(names, func(name string) file { return file{Name: name, Text: h.text(name)} }))
+}
+
+// hasFormerKey reports whether some keys were made to replace the newest key of this host.
+func (h Installer) hasFormerKey(keys config.Keyring) bool {
+	own := h.ownKeyring().Finished().Key
+	return own != nil && keys.IsExposed(own) && !slices.Equal(own, keys.Finished().Key)
+}
+
+// replacing lets some files replace those that are left from an earlier configuration. It adds the next key, as
+// absent, if only the earlier one has such a file.
+func (h *Installer) replacing(files []file) []file {
+	next := config.NextKeyFile(keyName)
+	files = util.Filter(files, func(f file) bool { return !f.isAbsent() })
+	if h.takesSettings && keyringOf(files).Next == nil && h.text(next) != "" {
+		files = append(files, file{Name: next})
+	}
+
+	for _, f := range files {
+		mayReplace := h.takesSettings || (f.Name != keyName && f.Name != configName)
+		if mayReplace && h.text(f.Name) != f.Text {
+			h.replaces = util.AppendNew(h.replaces, f.Name)
+		}
+	}
+	return files
+}
+
+// withOwnLines returns a shared configuration with the lines that this host has for itself. Those of node go if the
+// host has another name now.
+func (h Installer) withOwnLines(files []file) (string, error) {
+	own := edit.NewYAML(textfile.Text([]byte(h.text(configName))))
+	if cfg, err := h.try(files); err == nil && !slices.ContainsFunc(own.List("node.name"), cfg.Cluster.Lists) {
+		own.Remove("node")
+	}
+
+	text, err := own.Text()
+	if err != nil {
+		return "", err
+	}
+	return edit.WithHostOnly(textfile.Text([]byte(files[0].Text)), text)
+}
+
+// ownFiles returns the configuration of this host, followed by the files that it names. It also returns the names of
+// all of these, which may be missing.
+func (h Installer) ownFiles() (files []file, names []string, err error) {
+	cfg, err := h.Load(h.File)
+	if refused, ok := errors.AsType[*config.Refused](err); ok { // perhaps for a missing file
+		cfg = refused.Read
+	}
+	if cfg != nil {
+		names = namesOf(cfg.Source, cfg.Source.Values())
+	}
+	files, err = readFiles(h.directory(), names)
+	return files, names, err
+}
+
 // joinAgain completes a host that has a configuration. line may be nil.
 func (h Installer) joinAgain(ctx context.Context, line []file) error {
-	files, err := readShared(h.directory())
+	files, names, err := h.ownFiles()
 	if err != nil {
 		return err
 	}
 
+	own, given := h.ownKeyring(), keyringOf(line)
+	keyNames, _ := own.Texts(keyName)
+	hasKey := slices.Equal(own.Key, given.Key) || own.IsExposed(given.Key) || given.IsExposed(own.Key)
+
 	differs := false
 	for _, f := range line {
-		isEqual := share.Comparable(h.text(f.Name)) == share.Comparable(f.Text)
-		switch {
-		case h.isFree(f) && strings.Contains(files[0].Text, filepath.Base(f.Name)):
+		switch isKey := slices.Contains(keyNames, f.Name); {
+		case isKey && own.Key != nil && hasKey:
+		case h.isFree(f) && slices.Contains(names, f.Name):
 			files = append(files, f)
-		case f.Name == keyName && !isEqual:
+		case f.Name == keyName:
 			return change.Refuse("nothing was changed: %s was edited, or belongs to another cluster, or the gossip "+
 				"key has changed since the line was printed. See docs/running/cluster.md", h.File)
-		case !isEqual:
+		case share.Comparable(h.text(f.Name)) != share.Comparable(f.Text):
 			differs = true
 		}
 	}
@@ -147,7 +215,7 @@ func withSettings(line []file, s share.Settings) ([]file, error) {
 
 	for _, f := range line[1:] {
 		_, isReplaced := s.Secrets[f.Name]
-		if !isReplaced && strings.Contains(s.Text, strings.TrimSuffix(filepath.Base(f.Name), ".next")) {
+		if !isReplaced && s.Names(f.Name) {
 			files = append(files, f)
 		}
 	}

@@ -4,7 +4,7 @@
 //	export.go    what the plan means for the records of a domain in use
 //	witnesses.go the outside name servers by which its hosts judge their lines
 //	texts.go     its configuration and zones
-//	files.go     writes files, and packs them into the secret line
+//	files.go     lists files, and packs them into the secret line
 //	access.go    who may read them
 //	install.go   puts them on this host, for init
 //	join.go      does the same on another host, with the newest settings
@@ -152,6 +152,7 @@ func (s *Plan) Complete(notify, export string) (err error) {
 		return fmt.Errorf("--notify %w", err)
 	}
 
+	notify = strings.Replace(notify, "https://ntfy.sh/", "ntfy://ntfy.sh/", 1) // the address that its app shows
 	token, hash := admin.NewToken()
 	s.notify, s.key, s.token, s.tokenHash = notify, cluster.NewKey()+"\n", token, fmt.Sprintf("%x", hash)
 	if export != "" {

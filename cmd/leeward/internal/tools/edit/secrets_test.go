@@ -1,0 +1,24 @@
+package edit
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestMaskHidesSecrets(t *testing.T) {
+	for text, want := range map[string]string{
+		"zones: {keys: [{name: a, secret: HIDE}]}":            "zones: {keys: [{name: a, secret: (secret 1)}]}",
+		"zones: {keys: [{name: é, secert: 'HI''DE'}]}":        "zones: {keys: [{name: é, secert: (secret 1)}]}",
+		"incidents: {heartbeat_file: beat.url, heartbeat: }":  "incidents: {heartbeat_file: beat.url, heartbeat: }",
+		"incidents:\n  heartbeat: >-\n    HIDE\n    HIDE # a": "incidents:\n  heartbeat: (secret 1)",
+		"incidents:\n  heartbeat: HIDE\n    HIDE\n  link: a":  "incidents:\n  heartbeat: (secret 1)\n  link: a",
+		"incidents: {heartbeat: !!str HIDE}":                  "incidents: {heartbeat: (secret 1)}",
+		`check: {headers: ["A: a", "B: b", "A: a"]}`:          "check: {headers: [(secret 1), (secret 2), (secret 1)]}",
+		"log: {} # was {url: smtp://a:HIDE@b}":                "log: {} # (secret 1)",
+		"log: {}\n# smtp://a:HIDE@b\n# see https://a/b":       "log: {}\n# (secret 1)\n# see https://a/b",
+	} {
+		if got, err := NewMask().Hide(text); strings.TrimSuffix(got, "\n") != want || err != nil {
+			t.Errorf("%q: got %q, %v", text, got, err)
+		}
+	}
+}
