@@ -209,7 +209,7 @@ func TestWorldsKeepRemovedServerOut(t *testing.T) {
 		{nodes: "ab", bootsAfter: 1, bootsAt: elsewhere, pause: minutes, want: []string{stillRuns}},
 		{
 			nodes: "abc", bootsAfter: 1, bootsAt: "b", pause: minutes,
-			want: []string{stillRuns, keyIsValid + "ns-c .* -> run on ns-c: leeward sync"},
+			want: []string{stillRuns, keyIsValid + "ns-c .* -> run on ns-c: leeward sync", "cluster.nodes differs"},
 		},
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {

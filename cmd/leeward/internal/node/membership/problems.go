@@ -136,7 +136,12 @@ func (k *Keeper) Explains(name string) bool {
 		return false
 	}
 	isLockedOut := func(m meeting) bool { return m.other.Name == name && m.standing == lockedOut }
-	return k.IsLockedOut() || k.roster().awaitsSuccessor(name) || slices.ContainsFunc(k.recentlyMet(), isLockedOut)
+	if k.IsLockedOut() || slices.ContainsFunc(k.recentlyMet(), isLockedOut) {
+		return true
+	}
+
+	r := k.roster()
+	return r.awaitsSuccessor(name) || slices.ContainsFunc(r.learned, func(s server) bool { return s.Name == name })
 }
 
 // reportOtherKeys reports the peers with another gossip key, unless a meeting has shown why.

@@ -48,7 +48,7 @@ func Sync(ctx context.Context, h change.Host, o SyncOptions) error {
 	if err != nil {
 		return err
 	}
-	from, err := source(h, answers)
+	from, err := source(h, cfg, answers)
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func historyOf(cfg *config.Config) share.History {
 }
 
 // source returns the answer with the newest settings, or else one with the same. It prints which nodes were left out.
-func source(h change.Host, answers []share.Answer) (*share.Answer, error) {
+func source(h change.Host, cfg *config.Config, answers []share.Answer) (*share.Answer, error) {
 	newest, err := share.Newest(answers)
 	if err != nil {
 		return nil, change.Refuse("nothing was changed: %w. Name the one that is right: leeward sync NODE", err)
@@ -125,7 +125,7 @@ func source(h change.Host, answers []share.Answer) (*share.Answer, error) {
 			hasUnusedEdit = hasUnusedEdit || a.Refusal == share.NotLoaded
 		}
 	}
-	if slices.ContainsFunc(answers, func(a share.Answer) bool { return a.Refusal == share.NotListed }) {
+	if mayBeRemoved(cfg, answers) {
 		reasons = append(reasons, "If this host was removed or replaced, run here: "+supervisor.Here().Disable)
 	}
 	if newest == nil || hasUnusedEdit {
@@ -136,6 +136,15 @@ func source(h change.Host, answers []share.Answer) (*share.Answer, error) {
 		h.Printf("not compared: %s\n", reason)
 	}
 	return newest, nil
+}
+
+// mayBeRemoved reports whether no node lists this host. A node whose list is older proves nothing: it lacks the host if
+// that has joined since a removal.
+func mayBeRemoved(cfg *config.Config, answers []share.Answer) bool {
+	isRefusal := func(a share.Answer) bool { return a.Refusal == share.NotListed }
+	listsIt := func(a share.Answer) bool { return a.Name != "" }
+	hasNewerList := cfg.Cluster.NextKey != nil && cfg.Cluster.Keyring().IsExposed(cfg.Cluster.Key)
+	return slices.ContainsFunc(answers, isRefusal) && !slices.ContainsFunc(answers, listsIt) && !hasNewerList
 }
 
 // syncing replaces the settings of this host.
