@@ -252,7 +252,10 @@ func (e ZoneEdit) check(checker check.Checker, root string) error {
 	if e.path == "" || e.files[0].deletes {
 		return nil
 	}
-	if result := checker(e.origin, root+e.path); result.Error != "" {
+
+	// The server loads some files that other servers refuse. Such a flaw is no reason against an edit that keeps it.
+	wasFlawed := func() bool { return !e.isWhole() && checker(e.origin, e.path).Error != "" }
+	if result := checker(e.origin, root+e.path); result.Error != "" && !wasFlawed() {
 		return errors.New(result.Error)
 	}
 	file, err := edit.ReadZone(e.origin, root+e.path)
