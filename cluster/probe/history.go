@@ -266,7 +266,7 @@ func (h *history) count(p pendingProbe, now time.Time) {
 // are too few to show among its counted losses.
 func (h *history) scoreHang(p pendingProbe, now time.Time) {
 	switch {
-	case p.failure == overdue:
+	case p.failure.isOverdue():
 		h.score.lose(h.failures > 3, now)
 	case p.outcome == failed:
 		h.score.passes = 0
@@ -292,10 +292,10 @@ func (h *history) countConnectOnly(r result, now time.Time) {
 	switch {
 	case !h.voted || h.vote.State != steering.VoteUp:
 		return
-	case r.outcome == delayed, r.outcome == failed && r.failure == timeout:
+	case r.outcome == delayed, r.outcome == failed && r.failure.isTimeout():
 		h.lastLoss = packetsLost
 		h.score.lose(r.outcome == failed && h.score.isUnbroken(), now)
-	case r.outcome == passed && h.lastLoss == packetsLost:
+	case r.outcome == passed && h.lastLoss.isPacketLoss():
 		h.score.pass(now)
 	}
 
@@ -397,7 +397,7 @@ func (h *history) updateVote(state steering.VoteState, now time.Time) {
 	next := h.nextDetail(changed)
 	hasWorkedOnce := h.disputed && h.failures == 1 && !h.downFor(recentPeriod, now)
 	answered := !h.vote.Silent() || hasWorkedOnce
-	isNew := (h.vote.Cause == 0 && next.cause != 0) || (answered && next == timeout)
+	isNew := (h.vote.Cause == 0 && next.cause != 0) || (answered && next.isTimeout())
 	if h.rules.scored && state == steering.VoteDown && !changed && isNew {
 		h.vote.Since = now.UTC().Truncate(time.Millisecond)
 		h.vote.Doubt = now.Sub(h.failingSince).Truncate(time.Millisecond)
@@ -456,7 +456,7 @@ func (h *history) changeState(state steering.VoteState, now time.Time) {
 		}
 
 		v.Doubt = now.Sub(h.failingSince).Truncate(time.Millisecond)
-		if !h.voted && h.rules.scored && h.lastLoss == timeout {
+		if !h.voted && h.rules.scored && h.lastLoss.isTimeout() {
 			v.Since = cmp.Or(h.silentSince, v.Since)
 		}
 	case wasDown:
@@ -474,7 +474,7 @@ const longestBlip = 20 * time.Second
 
 // wasBlip reports whether the recent outages were so short that clients need no ramp.
 func (h *history) wasBlip() bool {
-	wasOneRequest := h.lastLoss == overdue && h.fallMemory.falls <= 1 && h.outage == nil
+	wasOneRequest := h.lastLoss.isOverdue() && h.fallMemory.falls <= 1 && h.outage == nil
 	return wasOneRequest || (h.rules.blips && h.failedFor > 0 && h.failedFor < longestBlip)
 }
 
@@ -514,7 +514,7 @@ func (h *history) nextDetail(changed bool) failure {
 		return h.lastLoss
 	case down && h.failures == 0:
 		return failureIn(*v)
-	case v.Cause == 0, h.sameLosses >= h.rules.fall, h.rules.scored && h.sameLosses >= 2 && h.lastLoss == timeout:
+	case v.Cause == 0, h.sameLosses >= h.rules.fall, h.rules.scored && h.sameLosses >= 2 && h.lastLoss.isTimeout():
 		return h.lastLoss
 	}
 	return failureIn(*v)

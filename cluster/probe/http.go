@@ -449,7 +449,7 @@ func (q quirks) after(err error, retried, canHTTP2 bool) (_ quirks, repeat bool)
 		q.decline, repeat = true, true
 	case !q.unpadded && !early && mayRefusePadding(err):
 		q.unpadded, repeat = true, true
-	case retried && err != nil && failureOf(err, netip.Addr{}) != timeout:
+	case retried && err != nil && !failureOf(err, netip.Addr{}).isTimeout():
 		q.down = true // not after a timeout: two requests may have taken too long
 	case q.down && err == nil:
 		q.unpadded, q.down = false, false

@@ -298,7 +298,7 @@ func (w *watch) weighPage(a reply, r result) (_ result, times int) {
 		return r, 1
 	}
 
-	if r.failure == timeout {
+	if r.failure.isTimeout() {
 		return w.countGivenUp(r, a.took, wasLosing)
 	}
 	w.countAnswer(r, a)

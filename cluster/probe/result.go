@@ -63,6 +63,12 @@ func badStatus(status int) failure {
 	return failure{cause: steering.CauseOfStatus(code), status: code, text: fmt.Sprint("status ", status)}
 }
 
+// A failure from a recalled vote may have other words, so only its cause counts.
+
+func (f failure) isTimeout() bool    { return f.cause == steering.CauseTimeout }
+func (f failure) isOverdue() bool    { return f.cause == steering.CauseOverdue }
+func (f failure) isPacketLoss() bool { return f.cause == steering.CausePacketLoss }
+
 // isWrongAnswer reports whether the server has answered, but not with the page.
 func (f failure) isWrongAnswer() bool {
 	return f.cause == steering.CauseWrongAnswer || f.cause == steering.CauseDenied

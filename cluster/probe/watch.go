@@ -181,7 +181,7 @@ func (w *watch) nextRecheck(now time.Time) (time.Time, bool) {
 		every, needed = watchEvery, true
 	default:
 		every, needed = watchEvery, w.measures(now) && w.inFlight < maxExtra
-		if h.lastLoss == timeout {
+		if h.lastLoss.isTimeout() {
 			every /= 3 // each such loss takes seconds to show
 		}
 	}
@@ -337,7 +337,7 @@ func (s *scheduler) finish(p probe, a reply, now time.Time) {
 		w.loss.measuring--
 	case connectOnly:
 		w.history.countConnectOnly(e.result, now)
-		if w.pages != nil && w.history.lastLoss == packetsLost {
+		if w.pages != nil && w.history.lastLoss.isPacketLoss() {
 			w.pages.lineLoss = true
 		}
 		s.publishHistory(w, now)
@@ -536,7 +536,7 @@ func (s *scheduler) probeOtherHosts(failing *watch, measuring bool, now time.Tim
 		s.reschedule(w, now)
 	}
 
-	failsInPart := failing.history.score.again || failing.history.lastLoss == packetsLost
+	failsInPart := failing.history.score.again || failing.history.lastLoss.isPacketLoss()
 	for _, w := range s.witnesses {
 		if w.guest() == nil || (failsInPart && w.vote.State == steering.VoteUp) {
 			ask(w)

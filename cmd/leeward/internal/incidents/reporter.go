@@ -149,7 +149,7 @@ func (r *reporter) heard(own conclusion, s situation) int {
 
 // isCertain reports whether a failure rests on a wrong answer, or on the votes of several nodes.
 func isCertain(v *steering.Verdict) bool {
-	bad := util.Filter(v.Votes, func(c steering.Counted) bool { return c.Fresh && c.Vote.Detail != "" })
+	bad := util.Filter(v.Votes, func(c steering.Counted) bool { return c.Fresh && c.Vote.Cause != 0 })
 	return v.Measured > steering.Up && (len(bad) > 1 || len(bad) == 1 && !bad[0].Vote.Silent())
 }
 

@@ -348,15 +348,16 @@ func (s *Step) PrintStages(out *output.Screen, results []api.KeyStepResult) {
 		}
 
 		out.Item("", util.Plural(count, "zone")+": "+row.text, output.Normal)
+		needsDS := row.stage == dnssec.Switched
 		if s.Abort && row.stage == dnssec.Published && ready.IsZero() {
-			row.do = setDS
+			row.do, needsDS = setDS, true
 		}
 		switch {
 		case row.stage == dnssec.Stable, row.stage == dnssec.Unsigned:
 		case row.do != "":
 			out.Item("- ", row.do, output.Normal)
 			shared := func(z api.KeyStepResult) bool { return SecondProvider(z.Keys) }
-			if row.do == setDS && slices.ContainsFunc(results, shared) {
+			if needsDS && slices.ContainsFunc(results, shared) {
 				out.Item("- ", "keep the DS records of other providers", output.Normal)
 			}
 			out.Item("- ", "when the parent zones have changed, "+again, output.Normal)

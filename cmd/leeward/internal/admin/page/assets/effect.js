@@ -19,7 +19,7 @@ export const levelBadge = level => badge(levels[level].tone, `${levels[level].si
 
 // headline returns the line of an effect. With colos, it begins with the cause, which the operator needs first.
 export function headline({ text, cause }) {
-  if (!cause || !world.status.colos.length) return text
+  if (!world.status.colos.length || !text.endsWith(`. ${cause}`)) return text
   return `${cause}. ${text.slice(0, -`. ${cause}`.length)}`
 }
 
