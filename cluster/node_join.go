@@ -116,7 +116,10 @@ func (j *joiner) joinAtStart(ctx context.Context, all *sync.WaitGroup) error {
 	before := j.Keys().InUse
 	refused, joined, err := j.joinOnce(ctx, all)
 	if err == nil && !joined && len(refused) > 0 {
-		if j.keys.useNext(); j.Keys().InUse != before {
+		if !j.holdsKey.Load() { // these peers may have any key; logFailure notices one that has the next
+			j.keys.useNext()
+		}
+		if j.Keys().InUse != before {
 			refused, joined, err = j.joinOnce(ctx, all)
 		}
 	}

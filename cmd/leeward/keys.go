@@ -111,7 +111,7 @@ func (r *rotation) step(client *admin.Client, args []string) (api.Keys, error) {
 	}
 
 	switch {
-	case isFinished && len(args) == 0:
+	case isFinished && len(args) == 0, r.finish && written.Next == nil && written.Removed != nil:
 		return client.ReloadKeys()
 	case r.abort && !r.force && written.IsExposed(written.Key):
 		return api.Keys{}, &api.Refusal{Reason: "a removed server has the old key: see leeward status (or use --force)"}

@@ -109,6 +109,7 @@ const (
 	Socket           Kind = "socket"
 	GossipKey        Kind = "gossip-key"
 	KeyChange        Kind = "key-change"
+	KeyUnwritten     Kind = "key-unwritten"
 	FormerKey        Kind = "former-key"
 	RemovedServer    Kind = "removed-server"
 	State            Kind = "state"
@@ -327,9 +328,10 @@ func Table() []Row {
 		risk(KeyChange, Warning, usualWait, "NODE",
 			"the gossip key of a removed server is still valid, because this node lacks the "+
 				"[new one](../running/cluster.md#the-old-server-stays-out)").testedByAll(),
+		finding(KeyUnwritten, Note, "", "`cluster.key_file` still has the key from before a removal"),
 		risk(FormerKey, Warning, shortWait, "NODE",
 			"a node has a gossip key and a list of nodes from before a removal, as after a restored snapshot"),
-		risk(RemovedServer, Warning, usualWait, "ADDRESS",
+		risk(RemovedServer, Warning, usualWait, "NODE",
 			"a removed or replaced server still runs, or a second machine has the name of a node"),
 		risk(State, Warning, usualWait, "NODE",
 			"a node cannot save its [state](state.md), so a restart would lose zones, drains or keys"),

@@ -32,6 +32,7 @@ type kind struct {
 
 	isPath     bool // the walker resolves the value
 	isKeyPair  bool // the path stands for the two files of a DNSSEC key
+	mayBeFile  bool // the text may be the path of a program, or of a file that one reads
 	namesFiles bool // the text may have {file:PATH}
 }
 
@@ -133,12 +134,14 @@ func writtenPath() kind {
 
 // argument accepts an argument of a command.
 func argument() kind {
-	return textual("argument", anyText, func(text string) (string, error) {
+	k := textual("argument", anyText, func(text string) (string, error) {
 		if strings.ContainsRune(text, 0) {
 			return "", fmt.Errorf("has a zero octet")
 		}
 		return text, nil
 	})
+	k.mayBeFile = true
+	return k
 }
 
 func oneOf(choices ...string) kind {

@@ -56,6 +56,8 @@ func (r *report) recordValue(k key, path string, value any) {
 		v.Files = []string{text, keyFileBase(text) + ".private", keyFileBase(text) + ".key"}
 	case k.kind.isPath:
 		v.Files = []string{text}
+	case k.kind.mayBeFile:
+		v.Files = []string{r.resolve(text)}
 	case k.kind.namesFiles:
 		steering.ExpandHeader(text, func(file string) string {
 			v.Files = append(v.Files, r.resolve(file))
@@ -68,10 +70,12 @@ func (r *report) recordValue(k key, path string, value any) {
 	}
 }
 
+func (k key) hasSecretValue() bool { return k.secret != "" && !k.kind.isPath }
+
 // SecretNames returns the last names of the keys whose values are secret, such as url. Files do not count.
 func SecretNames() (names []string) {
 	walkKeys(keys(), "", func(_ string, k key) {
-		if k.secret != "" && !k.kind.isPath && !slices.Contains(names, k.name) {
+		if k.hasSecretValue() && !slices.Contains(names, k.name) {
 			names = append(names, k.name)
 		}
 	})
@@ -85,7 +89,7 @@ var indexInPath = regexp.MustCompile(`\.\d+|\[\]`)
 func MayShow() func(path string) bool {
 	isPublic := map[string]bool{}
 	walkKeys(keys(), "", func(path string, k key) {
-		isPublic[indexInPath.ReplaceAllString(path, "")] = k.keys == nil && (k.secret == "" || k.kind.isPath)
+		isPublic[indexInPath.ReplaceAllString(path, "")] = k.keys == nil && !k.hasSecretValue()
 	})
 	return func(path string) bool { return isPublic[indexInPath.ReplaceAllString(path, "")] }
 }

@@ -119,7 +119,11 @@ func (w walker) single(k key, n *node, path string) (any, bool) {
 	}
 	g, ok := n.value.(group)
 	if !ok {
-		w.badKey(path, "must be a group of keys (%s), not %s", strings.Join(keyNames(k.keys), ", "), describe(n.value))
+		given := describe(n.value)
+		if _, isText := n.value.(string); isText && slices.ContainsFunc(k.keys, key.hasSecretValue) {
+			given = anyText
+		}
+		w.badKey(path, "must be a group of keys (%s), not %s", strings.Join(keyNames(k.keys), ", "), given)
 		return nil, false
 	}
 	values := w.group(k.keys, g, path)

@@ -22,11 +22,15 @@ func (r *Recorder) riskWarnings(target notification.Target) (list []api.Incident
 	}
 
 	now := r.opts.Cluster.Time()
-	open := r.opts.Risks.Open()
-	for _, risk := range open {
+	// One repair ends a cause and its effect, but not at the same moment.
+	causes := util.Filter(r.opts.Risks.All(), func(risk risks.Risk) bool {
+		return risk.End.IsZero() || now.Sub(risk.End) < waitNode
+	})
+
+	for _, risk := range r.opts.Risks.Open() {
 		switch row := risk.Kind().Row(); {
 		case !risk.IsDue(now), row.OfCustomer && target.Pages, row.InOrder && risk.Subject() == risks.More:
-		case IsExplainedByRisk(risk, open), r.isExplainedByIncident(risk, now):
+		case IsExplainedByRisk(risk, causes), r.isExplainedByIncident(risk, now):
 		case row.SentByFinder && !r.opts.Risks.FindsNow(risk.ID):
 		default:
 			list = append(list, r.withRefusalEffect(risk, warningOf(risk)))

@@ -10,6 +10,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/effect/weak"
 	"leeward/cmd/leeward/internal/incidents/delegations"
 	"leeward/cmd/leeward/internal/node/supervisor"
@@ -81,11 +82,8 @@ func (c *Control) memberProblems(f *api.Findings) {
 	members, own := c.Cluster.Members(), digest(c.Settings.InForce().Digest)
 	needed := c.neededNodes(members)
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
-		switch {
-		case slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == name }):
-		case c.Membership.Explains(name):
-			f.Untested(trouble.NodeGone, name)
-		default:
+		isMember := slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == name })
+		if !isMember && !c.Membership.Explains(name) {
 			reportAbsent(f, name, "not heard", hostOf(needed[name]))
 		}
 	}
@@ -100,7 +98,6 @@ func (c *Control) memberProblems(f *api.Findings) {
 		isRollingOut := m.Delayed || c.Settings.Trying()
 		switch {
 		case m.State != cluster.Alive && c.Membership.Explains(m.Name):
-			f.Untested(trouble.NodeGone, m.Name)
 		case m.State == cluster.Left && isNeeded:
 			reportAbsent(f, m.Name, "stopped", host)
 		case m.State == cluster.Dead && isNeeded:
@@ -125,11 +122,20 @@ func (c *Control) memberProblems(f *api.Findings) {
 	if alive < len(members) {
 		f.AllUntested(trouble.Network)
 	}
-	if cl := c.Config.Cluster; cl.HasPeers() && alive <= 1 {
+	if cl := c.Config.Cluster; cl.HasPeers() && alive <= 1 && !c.explainsAllPeers() {
 		f.Add(trouble.NoPeers, trouble.ThisNode, "no other node is heard, though the configuration lists some").
 			At(c.hostOfOnlyPeer()).
 			Do("check port %d (UDP and TCP) between the nodes, and the log", cl.Listen.Port())
 	}
+}
+
+// explainsAllPeers reports whether a risk says of each other listed node why it is not heard.
+func (c *Control) explainsAllPeers() bool {
+	nodes := c.Config.Cluster.Nodes
+	isExplained := func(n config.ListedNode) bool {
+		return n.Name == c.Config.Node.Name || c.Membership.Explains(n.Name)
+	}
+	return len(nodes) > 1 && util.Count(nodes, isExplained) == len(nodes)
 }
 
 // hostOf returns the site of a node with some addresses.

@@ -212,6 +212,12 @@ func (m *Monitor) Problems(f *api.Findings) {
 	}
 }
 
+// Differs reports whether two nodes that run have other values of a setting, even if only since a moment ago.
+func (m *Monitor) Differs(key string) bool {
+	isIt := func(d difference) bool { return d.key == key && len(d.groups) > 1 }
+	return slices.ContainsFunc(*cmp.Or(m.last.Load(), &[]difference{}), isIt)
+}
+
 func riskOf(key string) (kind trouble.Kind, subject string) {
 	if key == keyZones {
 		return trouble.Records, "zones"

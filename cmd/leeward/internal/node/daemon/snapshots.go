@@ -128,7 +128,7 @@ func (d *Daemon) Problems(f *api.Findings) {
 	d.floods.Problems(f)
 	d.uptime.Problems(f)
 
-	d.membership.Problems(f)
+	d.membership.Problems(f, d.alike.Differs("cluster.nodes"))
 	d.listeners.Problems(f, d.node)
 	d.guard.Problems(f, now())
 	d.listeners.Certificate.Problems(f, now())

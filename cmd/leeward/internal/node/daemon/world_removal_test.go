@@ -209,7 +209,7 @@ func TestWorldsKeepRemovedServerOut(t *testing.T) {
 		{nodes: "ab", bootsAfter: 1, bootsAt: elsewhere, pause: minutes, want: []string{stillRuns}},
 		{
 			nodes: "abc", bootsAfter: 1, bootsAt: "b", pause: minutes,
-			want: []string{stillRuns, keyIsValid + "ns-c .* -> run on ns-c: leeward sync", "cluster.nodes differs"},
+			want: []string{keyIsValid + "ns-c .* -> run on ns-c: leeward sync"},
 		},
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
@@ -275,6 +275,52 @@ func TestWorldWaitsWithNewKey(t *testing.T) {
 		}
 		r.sync("c", "a")
 		r.wait(20 * time.Second)
+		r.expectDone("ac")
+	})
+}
+
+// The only peer that answers at the start has some other key. That is no sign that the others have changed theirs.
+func TestWorldHoldsKeyBesideStranger(t *testing.T) {
+	testenv.Long(t)
+	inRemoval(t, "abcd", func(r *removal) {
+		r.halt("b", true)
+		r.halt("c", false)
+		r.install("d", r.text("d", "leeward.yaml"), config.Keyring{Key: make(config.Secret, 32)})
+		r.wait(5 * time.Second)
+		r.takeOut(false)
+		r.wait(10 * time.Second)
+
+		r.start("c", false)
+		r.wait(20 * time.Second)
+		if alive := livingNodes(r.nodes["c"].daemon.node); !slices.Contains(alive, "ns-a") {
+			t.Errorf("c hears only %v", alive)
+		}
+	})
+}
+
+// A node outside the list gets only the key. It drops the old one, too.
+func TestWorldGivesOutpostNewKey(t *testing.T) {
+	testenv.Long(t)
+	inRemoval(t, "abc", func(r *removal) {
+		text := edited(r.text("a", "leeward.yaml"), `,\{name: ns-c, [^}]*\}`, "")
+		for _, host := range letters("ab") {
+			r.install(host, text, r.keyring(host))
+		}
+		outpost := edited(text, `nodes: \[.*\]\}\]`, `join: [100.65.0.10], advertise: "100.67.0.10"`)
+		outpost += "node: {name: ns-c}\n"
+		r.install("c", outpost, r.keyring("c"))
+		r.wait(20 * time.Second)
+
+		r.halt("b", true)
+		r.takeOut(false)
+		r.wait(20 * time.Second)
+		keys := r.keyring("a")
+		if keys.Next == nil {
+			t.Fatal("the change has not waited for the outpost")
+		}
+
+		r.install("c", outpost, config.Keyring{Key: keys.Key, Next: keys.Next})
+		r.wait(30 * time.Second)
 		r.expectDone("ac")
 	})
 }

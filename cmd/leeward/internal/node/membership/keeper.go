@@ -25,7 +25,7 @@ const (
 	startTime    = 2 * time.Second  // for the inquiries before a start
 
 	// How long the result of an inquiry counts. Docker waits up to a minute before it starts a container again.
-	believedFor = 2 * time.Minute
+	believedFor = 75 * time.Second
 
 	mostAtOnce     = 16 // incoming inquiries
 	mostRemembered = 64 // hosts that were met
@@ -108,7 +108,23 @@ func (k *Keeper) rosterLocked() roster {
 	if k.told.counts() {
 		r.learned = k.told.told.Removed
 	}
+	r.othersAccept = len(k.unfinished(r)) > 0
 	return r
+}
+
+// unfinished returns the members that still accept the key of a removed server, although this node has dropped it. The
+// caller has the lock.
+func (k *Keeper) unfinished(r roster) []cluster.Member {
+	if k.node == nil || k.kept.Finished != r.self.Key.String() {
+		return nil
+	}
+	return r.unfinished(k.node.Members())
+}
+
+// freshRoster returns the roster for an inquiry. The host may just have got another address.
+func (k *Keeper) freshRoster() roster {
+	k.readAddresses()
+	return k.roster()
 }
 
 // Keyring returns the keys that the node uses.
@@ -137,7 +153,7 @@ func (k *Keeper) Admit(ctx context.Context) error {
 	for _, n := range r.nodes {
 		if n.Name != r.self.Name || r.self.IsStray {
 			for _, to := range k.gossipPortsOf(n.Addresses) {
-				all.Go(func() { k.inquire(ctx, r, to) })
+				all.Go(func() { k.inquire(ctx, to) })
 			}
 		}
 	}
@@ -148,10 +164,18 @@ func (k *Keeper) Admit(ctx context.Context) error {
 		return err
 	default:
 	}
-	if wasRemoved {
-		return errRemoved(known.ToldBy)
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	switch {
+	case !wasRemoved:
+		return nil
+	case k.told.told.Standing == behind: // the owner has undone the removal
+		k.kept.RemovedWith, k.kept.ToldBy = "", ""
+		k.save()
+		return nil
 	}
-	return nil
+	return errRemoved(known.ToldBy)
 }
 
 // ErrNoNode means that this host is not the node that its files describe.
@@ -221,12 +245,12 @@ func (k *Keeper) Run(ctx context.Context) error {
 		if round%int(inquireEvery/reviewEvery) == 0 {
 			k.readAddresses()
 		}
-		r, lacking := k.review()
+		r, awaited := k.review()
 		maps.DeleteFunc(asked, func(_ netip.AddrPort, at time.Time) bool { return time.Since(at) >= inquireEvery })
-		for _, to := range k.doubtful(r, lacking) {
+		for _, to := range k.doubtful(r, awaited) {
 			if asked[to].IsZero() {
 				asked[to] = time.Now()
-				all.Go(func() { k.inquire(ctx, r, to) })
+				all.Go(func() { k.inquire(ctx, to) })
 			}
 		}
 	}
@@ -246,7 +270,7 @@ func (k *Keeper) Answer(ctx context.Context) error {
 		}
 		all.Go(func() {
 			defer func() { <-slots }()
-			if m, err := k.roster().meet(ctx, in); err == nil {
+			if m, err := k.freshRoster().meet(ctx, in); err == nil {
 				k.record(m)
 			}
 		})
@@ -256,27 +280,30 @@ func (k *Keeper) Answer(ctx context.Context) error {
 
 // review tells gossip who was removed, and finishes the change of the key if it can. It returns the roster, and the
 // nodes for which the change waits.
-func (k *Keeper) review() (r roster, lacking []string) {
+func (k *Keeper) review() (r roster, awaited []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
 	r = k.rosterLocked()
 	if !r.isChanging() {
 		k.node.SetRemoved(r.forGossip(), false)
-		return r, nil
+		return r, util.Map(k.unfinished(r), func(m cluster.Member) string { return m.Name })
 	}
 
 	p := k.progress(r)
 	k.node.SetRemoved(r.forGossip(), p.lacking != nil)
-	if !p.mayFinish {
-		return r, p.lacking
+	if p.mayFinish {
+		k.finish(r)
 	}
+	return k.rosterLocked(), p.lacking
+}
 
+// finish drops the old key. The caller has the lock.
+func (k *Keeper) finish(r roster) {
 	k.kept.Finished = r.self.Key.String()
 	k.save()
 	_ = k.node.SetKeys(r.keys.Next, nil) // the node has this key already
 	k.opts.Logger.Info("all nodes have the new gossip key: the key of the removed server is no longer valid")
-	return k.rosterLocked(), nil
 }
 
 // progress also waits for nodes outside the list, such as outposts. Their notes outlast a restart of this node.
@@ -297,7 +324,7 @@ func (k *Keeper) save() {
 }
 
 // doubtful returns the addresses at which an inquiry may clear something up. On a calm day there are none.
-func (k *Keeper) doubtful(r roster, lacking []string) []netip.AddrPort {
+func (k *Keeper) doubtful(r roster, awaited []string) []netip.AddrPort {
 	list, _ := k.node.Obstacles()
 	list = append(list, k.gossipPortsOf(k.node.Sighted())...)
 
@@ -306,7 +333,7 @@ func (k *Keeper) doubtful(r roster, lacking []string) []netip.AddrPort {
 			list = append(list, k.gossipPortsOf(n.Addresses)...)
 		}
 	}
-	for _, name := range lacking {
+	for _, name := range awaited {
 		if m := memberNamed(k.node.Members(), name); isLiving(m) && !release.Lacks(m.Version, release.Removals) {
 			list = append(list, m.Addr)
 		}
@@ -321,7 +348,8 @@ func (k *Keeper) gossipPortsOf(addresses []netip.Addr) []netip.AddrPort {
 
 // inquire meets the host at an address, and records the result. A release without inquiries is known only by the
 // address of a removed server.
-func (k *Keeper) inquire(ctx context.Context, r roster, to netip.AddrPort) {
+func (k *Keeper) inquire(ctx context.Context, to netip.AddrPort) {
+	r := k.freshRoster()
 	m, err := r.inquire(ctx, k.opts.Config.Cluster.Advertise, to)
 	if err == nil {
 		k.record(m)
@@ -346,13 +374,17 @@ func (k *Keeper) record(m meeting) {
 
 	maps.DeleteFunc(k.met, func(_ netip.Addr, old recent) bool { return !old.counts() })
 	delete(k.met, m.at)
-	if m.standing != current && len(k.met) < mostRemembered {
+	if m.standing != current && m.standing != finishing && len(k.met) < mostRemembered {
 		k.met[m.at] = result
 	}
 
 	switch r := k.rosterLocked(); m.told.Standing {
 	case behind, lockedOut:
 		k.told = result
+	case finishing:
+		if k.node != nil && r.keys.Next != nil {
+			k.finish(r)
+		}
 	case twin:
 		k.dismiss(errTwin(r.self.Name, m.at))
 	case removed:

@@ -5,6 +5,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/internal/util"
 )
 
 // isChanging reports whether the key in use is that of a removed server.
@@ -52,6 +53,13 @@ func (r roster) progressOf(staying []string, members []cluster.Member) (p progre
 	usesIt := memberNamed(members, r.self.Name).Key == r.self.Key
 	p.mayFinish = r.keys.Next != nil && p.lacking == nil && isUsed && (usesIt || isAlone)
 	return p
+}
+
+// unfinished returns the members that have this node's key only as their next one, and so accept another, too.
+func (r roster) unfinished(members []cluster.Member) []cluster.Member {
+	return util.Filter(members, func(m cluster.Member) bool {
+		return isLiving(m) && m.Name != r.self.Name && m.NextKey == r.self.Key
+	})
 }
 
 // memberNamed returns the zero value if there is no such member.

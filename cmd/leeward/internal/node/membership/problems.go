@@ -16,21 +16,28 @@ import (
 )
 
 // Problems reports removed servers that run, a change of the key that waits, and nodes with another key.
-func (k *Keeper) Problems(f *api.Findings) {
+// listsDiffer says that another node has another cluster.nodes.
+func (k *Keeper) Problems(f *api.Findings, listsDiffer bool) {
 	if k.isOff() {
 		k.reportOtherKeys(f, nil)
 		return
 	}
 
 	r, met := k.roster(), k.recentlyMet()
+	reported := map[string]bool{} // a host may have several addresses
 	for _, m := range met {
-		r.reportHost(f, m)
+		if id := m.other.Name + " " + string(m.standing); !reported[id] {
+			reported[id] = true
+			r.reportHost(f, m, listsDiffer)
+		}
 	}
 	k.reportChange(f, r)
 
-	if k.IsLockedOut() {
+	switch {
+	case k.IsLockedOut():
 		r.reportLockedOut(f, r.self.Name)
-	} else {
+	case r.isChanging() && r.keys.Next == nil: // its key must not be copied to the others
+	default:
 		k.reportOtherKeys(f, met)
 	}
 }
@@ -51,18 +58,19 @@ func (k *Keeper) recentlyMet() (list []meeting) {
 	return list
 }
 
-// reportHost never advises to switch off a host at an address in the list, which may have got it since the meeting.
-func (r roster) reportHost(f *api.Findings, m meeting) {
+// reportHost never advises to switch off a host that may have been added again: at an address that this node's list has
+// got since the meeting, or while another node has another list.
+func (r roster) reportHost(f *api.Findings, m meeting, listsDiffer bool) {
 	name, disable := util.Cut(m.other.Name), supervisor.Here().Disable
 	switch {
 	case m.standing == lockedOut:
 		r.reportLockedOut(f, name)
-	case r.lists(m.at):
+	case r.lists(m.at), listsDiffer:
 	case m.standing == removed:
-		f.Add(trouble.RemovedServer, m.at.String(), "the former %s still runs at %s, and is kept out", name, m.at).
-			Do("switch it off: on %s, run: %s", m.at, disable)
+		f.Add(trouble.RemovedServer, name, "the former %s still runs at %s, and is kept out", name, m.at).
+			Do("switch it off, unless you have just added that host again: on %s, run: %s", m.at, disable)
 	case m.standing == twin:
-		f.Add(trouble.RemovedServer, m.at.String(), "a second machine with the files of %s runs at %s", name, m.at).
+		f.Add(trouble.RemovedServer, name, "a second machine with the files of %s runs at %s", name, m.at).
 			Do("switch it off: on %s, run: %s. If it is not yours, see: docs/running/security.md", m.at, disable)
 	}
 }
@@ -70,7 +78,7 @@ func (r roster) reportHost(f *api.Findings, m meeting) {
 func (r roster) reportLockedOut(f *api.Findings, name string) {
 	found := f.Add(trouble.FormerKey, name,
 		"node %s has the gossip key and the nodes from before a removal, perhaps from a snapshot, and is cut off", name)
-	if (&config.Cluster{Nodes: r.nodes}).Lists(name) {
+	if r.hasEntry(name) {
 		found.Do("run leeward join --print on another node, and paste that line on %s into: %s",
 			name, supervisor.Here().Join)
 	} else {
@@ -78,30 +86,38 @@ func (r roster) reportLockedOut(f *api.Findings, name string) {
 	}
 }
 
+const stillValid = "the gossip key of a removed server is still valid: "
+
 // reportChange reports each node that keeps the key of a removed server valid.
 func (k *Keeper) reportChange(f *api.Findings, r roster) {
-	if len(r.keys.Removed) == 0 {
-		return
-	}
-	const stillValid = "the gossip key of a removed server is still valid: "
-	members := k.node.Members()
-
 	switch {
 	case !r.isChanging():
-		for _, m := range members {
-			if isLiving(m) && m.NextKey == r.self.Key && release.Lacks(m.Version, release.Removals) {
-				f.Add(trouble.KeyChange, m.Name, stillValid+"node %s accepts it", m.Name).
-					Do("run on %s: leeward keys rotate --finish", m.Name)
-			}
-		}
+		k.reportUnfinished(f, r)
 	case r.keys.Next == nil:
 		f.Add(trouble.KeyChange, r.self.Name, stillValid+"node %s has no other", r.self.Name).
 			Do("change the key on all nodes: docs/running/security.md")
 	default:
 		for _, name := range k.progress(r).lacking {
 			f.Add(trouble.KeyChange, name, stillValid+"node %s lacks the new one", name).
-				Do("%s", k.howToGetKey(r, memberNamed(members, name), name))
+				Do("%s", k.howToGetKey(r, memberNamed(k.node.Members(), name), name))
 		}
+	}
+}
+
+// reportUnfinished reports what is left to do after this node has dropped the old key. All nodes that stay have the new
+// one, so --force cuts none of them off.
+func (k *Keeper) reportUnfinished(f *api.Findings, r roster) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	for _, m := range k.unfinished(r) {
+		f.Add(trouble.KeyChange, m.Name, stillValid+"node %s accepts it", m.Name).
+			Do("run on %s: leeward keys rotate --finish --force", m.Name)
+	}
+	if k.files.NextKey != nil && r.keys.Next == nil {
+		f.Add(trouble.KeyUnwritten, trouble.ThisNode,
+			"the gossip key in use is in %s. To move it into its place: leeward keys rotate --finish",
+			config.NextKeyFile(k.files.KeyFile))
 	}
 }
 
@@ -110,18 +126,26 @@ func (k *Keeper) howToGetKey(r roster, m cluster.Member, name string) string {
 		config.NextKeyFile(k.opts.Config.Cluster.KeyFile), r.self.Name, name)
 
 	switch {
-	case !(&config.Cluster{Nodes: r.nodes}).Lists(name):
+	case !r.hasEntry(name):
 		return byHand + ". If it is gone for good, run on each node: leeward keys rotate --finish --force"
 	case release.Lacks(m.Version, release.Removals):
 		return byHand
 	case r.awaitsSuccessor(name) && m.Name == "":
 		return fmt.Sprintf("set up the new %s: run leeward join --print on %s, and paste that line there into: %s",
 			name, r.self.Name, supervisor.Here().Join)
+	case !k.sharesSettings():
+		return byHand
 	case !isLiving(m):
 		return fmt.Sprintf("start %s, and run there: leeward sync. If it is gone for good: leeward node remove %[1]s",
 			name)
 	}
 	return fmt.Sprintf("run on %s: leeward sync", name)
+}
+
+func (k *Keeper) sharesSettings() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.files.ShareSettings
 }
 
 // awaitsSuccessor reports whether a node was replaced, and the change of the key still waits.

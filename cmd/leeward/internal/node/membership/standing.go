@@ -27,6 +27,7 @@ const (
 	current   standing = ""           // nothing is known against it
 	behind    standing = "behind"     // it stays, and lacks the new key; the old one is still valid
 	lockedOut standing = "locked-out" // it stays, and has only a key that is no longer valid
+	finishing standing = "finishing"  // it has the new key, and may drop the old one
 	removed   standing = "removed"
 	twin      standing = "twin" // a second machine with the name of a node
 )
@@ -35,8 +36,9 @@ const (
 type host struct {
 	Name      string              `json:"name"`
 	Addresses []netip.Addr        `json:"addresses"`
-	Key       cluster.Fingerprint `json:"key"`   // its newest
-	IsStray   bool                `json:"stray"` // it has no address of its entry in cluster.nodes
+	Key       cluster.Fingerprint `json:"key"`    // its newest
+	Former    cluster.Fingerprint `json:"former"` // another key that it accepts; zero: none
+	IsStray   bool                `json:"stray"`  // it has no address of its entry in cluster.nodes
 }
 
 // server is a removed server, without its keys.
@@ -51,6 +53,10 @@ type roster struct {
 	nodes   []config.ListedNode
 	keys    config.Keyring
 	learned []server // a node with a newer key has removed them
+
+	// othersAccept says that this node has finished the change of the key, and a member has not. That member may pass
+	// on what a removed server says.
+	othersAccept bool
 }
 
 // judge returns the standing of a host that was met at an address. The first row that fits applies:
@@ -58,17 +64,21 @@ type roster struct {
 //	the host                                                          is
 //	has this node's name, and only this node has its listed address   a twin
 //	is a server whose removal this node has learned from another      removed
+//	has this node's key, and one that this node has dropped           finishing
 //	has a key that no removed server has, or this node has no newer   current
-//	has the name and key of a removed server, and no listed address   removed
+//	has the name and key of a removed server, and no listed address   removed, unless its host may still be moving
 //	has a key that this node still accepts                            behind
+//	claims a listed name, and has no listed address                   not known, like a current one
 //	any other                                                         locked out
 //
 // So a host with an address from the newest list is never told to stop.
 func (r roster) judge(h host, at netip.Addr) standing {
-	addresses := append(slices.Clip(h.Addresses), at)
-	isListed := slices.ContainsFunc(addresses, r.lists)
-	hasKey := func(s config.RemovedServer) bool { return s.HasKey(h.Key) }
-	isItself := func(s config.RemovedServer) bool { return s.Name == h.Name && hasKey(s) }
+	isListed := r.lists(at) || slices.ContainsFunc(h.Addresses, r.lists)
+	isAccepted := h.Key == cluster.FingerprintOf(r.keys.Key)
+	isItself := func(s config.RemovedServer) bool {
+		mayBeMoving := s.Addresses == nil && isAccepted
+		return s.Name == h.Name && s.HasKey(h.Key) && !mayBeMoving
+	}
 	wasLearned := func(s server) bool { return s.Name == h.Name }
 
 	switch {
@@ -76,15 +86,25 @@ func (r roster) judge(h host, at netip.Addr) standing {
 		return twin
 	case slices.ContainsFunc(r.learned, wasLearned) && h.Key == r.self.Key && r.hasLearned(at):
 		return removed
-	case !slices.ContainsFunc(r.keys.Removed, hasKey) || h.Key == r.self.Key:
+	case h.Key == r.self.Key && r.isExposed(h.Former) && r.keys.Next == nil:
+		return finishing
+	case !r.isExposed(h.Key) || h.Key == r.self.Key:
 		return current
 	case slices.ContainsFunc(r.keys.Removed, isItself) && !isListed:
 		return removed
-	case h.Key == cluster.FingerprintOf(r.keys.Key):
+	case isAccepted:
 		return behind
+	case r.hasEntry(h.Name) && !isListed:
+		return current
 	}
 	return lockedOut
 }
+
+func (r roster) isExposed(key cluster.Fingerprint) bool {
+	return slices.ContainsFunc(r.keys.Removed, func(s config.RemovedServer) bool { return s.HasKey(key) })
+}
+
+func (r roster) hasEntry(name string) bool { return (&config.Cluster{Nodes: r.nodes}).Lists(name) }
 
 // lists reports whether a node has an address, by the newest list that this node has heard of.
 func (r roster) lists(a netip.Addr) bool { return r.nodeAt(a) != "" && !r.hasLearned(a) }
@@ -121,6 +141,9 @@ func (r roster) allRemoved() []server {
 // forGossip returns what gossip must know about the removed servers.
 func (r roster) forGossip() cluster.Removed {
 	stillValid := append(r.removedWith(cluster.FingerprintOf(r.keys.Key)), r.learned...)
+	if r.othersAccept {
+		stillValid = r.allRemoved()
+	}
 	return cluster.Removed{Addrs: addressesOf(r.allRemoved()), Barred: addressesOf(stillValid), Keys: r.formerKeys()}
 }
 
@@ -149,6 +172,9 @@ func addressesOf(servers []server) (list []netip.Addr) {
 func newRoster(name string, nodes []config.ListedNode, keys config.Keyring, addresses []netip.Addr) roster {
 	r := roster{nodes: nodes, keys: keys}
 	r.self = host{Name: name, Addresses: addresses, Key: cluster.FingerprintOf(keys.Finished().Key)}
+	if keys.Next != nil {
+		r.self.Former = cluster.FingerprintOf(keys.Key)
+	}
 
 	isHere := func(a netip.Addr) bool { return a.IsLoopback() || slices.Contains(addresses, a) }
 	for _, n := range nodes {

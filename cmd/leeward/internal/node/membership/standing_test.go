@@ -38,7 +38,7 @@ func TestJudge(t *testing.T) {
 		"old host, new address": {host{Name: "ns2", Addresses: []netip.Addr{at(4)}}, false, 2, behind, lockedOut},
 		"old disk, added again": {host{Name: "ns2"}, false, 3, behind, lockedOut},
 		"successor":             {host{Name: "ns2"}, true, 4, current, current},
-		"node behind a gateway": {host{Name: "ns3"}, false, 9, behind, lockedOut},
+		"node behind a gateway": {host{Name: "ns3"}, false, 9, behind, current},
 		"outpost":               {host{Name: "far"}, false, 9, behind, lockedOut},
 		"copy of this node":     {host{Name: "ns1", IsStray: true}, true, 9, twin, twin},
 	} {

@@ -141,7 +141,9 @@ func (c *Chain) Learn(ctx context.Context, node string, origin zones.Name, publi
 	// A copy that came from an earlier disk is unknown, too. A file that only adds to it counts as newer.
 	id := copyID{node, origin}
 	supplied := c.hasSupplied(id)
-	isOlder := func(file, other *zones.Zone) bool { return file.Forgets(other) || supplied && file.Missed(other) }
+	isOlder := func(file, other *zones.Zone) bool {
+		return file.Forgets(other) || isUndoneIn(file, other) || (supplied && file.Missed(other))
+	}
 	forgotten := theirs != nil && isOlder(file, theirs)
 	if forgotten {
 		if newest := c.Follower.Newest(ctx, theirs, home != ""); file.Forgets(theirs) || isOlder(file, newest) {
@@ -159,6 +161,12 @@ func (c *Chain) Learn(ctx context.Context, node string, origin zones.Name, publi
 		c.addSupplied(id)
 	}
 	return ctx.Err()
+}
+
+// isUndoneIn reports whether a copy has other records and a later serial than a file. The file may once have had these
+// records, but the serial shows that the copy has gone back to them since, as when a name server is added and removed.
+func isUndoneIn(file, copied *zones.Zone) bool {
+	return zones.Ahead(copied.Serial(), file.Serial()) && file.Digest() != copied.Digest()
 }
 
 // String returns the line for state.Directory.AddSupplied.

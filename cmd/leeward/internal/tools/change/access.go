@@ -60,16 +60,30 @@ func MayWriteLike(model, directory string) bool {
 		return true // nothing is known against it
 	}
 
-	a, err := accessOf(directory)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return MayWriteLike(model, filepath.Dir(directory))
-	case a.user == owner.user:
-		return a.mode&0o200 != 0
-	case a.group == owner.group:
-		return a.mode&0o020 != 0
+	const write, search = 2, 1
+	needed := fs.FileMode(write | search)
+	for ; ; directory = filepath.Dir(directory) {
+		if a, err := accessOf(directory); err == nil {
+			if !a.grants(owner, needed) {
+				return false
+			}
+			needed = search
+		}
+		if directory == filepath.Dir(directory) {
+			return true
+		}
 	}
-	return a.mode&0o002 != 0 || a.acl != nil
+}
+
+// grants reports whether a user and group may have some rights. With an ACL, that is not known.
+func (a access) grants(who access, rights fs.FileMode) bool {
+	switch {
+	case a.user == who.user:
+		rights <<= 6
+	case a.group == who.group:
+		rights <<= 3
+	}
+	return a.mode&rights == rights || a.acl != nil
 }
 
 // MakeDirectory creates a directory and its parents, and appends the new ones to made. Whatever the umask is, the

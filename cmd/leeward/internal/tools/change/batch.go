@@ -42,8 +42,16 @@ func (b *Batch) add(f File, cfg *config.Config) error {
 	if err == nil && now.before != f.before {
 		err = fmt.Errorf("%s was edited meanwhile: repeat the command", f.Path)
 	}
+	if err != nil {
+		return err
+	}
+
+	access := f.access
+	if !f.deletes {
+		access, err = f.nextAccess(cfg)
+	}
 	if err == nil && f.exists && f.KeepOld {
-		err = b.stage(f.Path+".old", f.before, f.access)
+		err = b.stage(f.Path+".old", f.before, access) // it may have the same secrets
 	}
 	if err != nil {
 		return err
@@ -52,10 +60,6 @@ func (b *Batch) add(f File, cfg *config.Config) error {
 	if f.deletes {
 		b.moves = append(b.moves, move{path: f.Path})
 		return nil
-	}
-	access, err := f.nextAccess(cfg)
-	if err != nil {
-		return err
 	}
 	return b.stage(f.Path, f.content(), access)
 }

@@ -21,10 +21,15 @@ type Mask struct {
 
 // NewMask returns a mask that has seen no secret yet.
 func NewMask() *Mask {
-	names := strings.Join(config.SecretNames(), "|")
+	signs := []string{
+		`\b(?:` + strings.Join(config.SecretNames(), "|") + `)["']?:`, // a key
+		`://`,          // a URL
+		`["'][\w-]+: `, // a header
+		`[\w/+=-]{24}`, // a token
+	}
 	return &Mask{
 		mayShow: config.MayShow(),
-		comment: regexp.MustCompile(`(?m)(?:^|[ \t])#.*?(?:\b(?:` + names + `)["']?:|://[^/\s]*@)(.*)`),
+		comment: regexp.MustCompile(`(?m)(?:^|[ \t])#.*(?:` + strings.Join(signs, "|") + `).*`),
 		numbers: map[string]int{},
 	}
 }

@@ -15,7 +15,8 @@ func TestMaskHidesSecrets(t *testing.T) {
 		"incidents: {heartbeat: !!str HIDE}":                  "incidents: {heartbeat: (secret 1)}",
 		`check: {headers: ["A: a", "B: b", "A: a"]}`:          "check: {headers: [(secret 1), (secret 2), (secret 1)]}",
 		"log: {} # was {url: smtp://a:HIDE@b}":                "log: {} # (secret 1)",
-		"log: {}\n# smtp://a:HIDE@b\n# see https://a/b":       "log: {}\n# (secret 1)\n# see https://a/b",
+		"log: {}\n# https://a/HIDE\n# for the night":          "log: {}\n# (secret 1)\n# for the night",
+		"log: {}\n#  - \"X-Key: HIDE\"":                       "log: {}\n# (secret 1)",
 	} {
 		if got, err := NewMask().Hide(text); strings.TrimSuffix(got, "\n") != want || err != nil {
 			t.Errorf("%q: got %q, %v", text, got, err)

@@ -8,12 +8,14 @@ import (
 	"slices"
 	"time"
 
+	"leeward/cluster"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/share"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/internal/release"
+	"leeward/internal/trouble"
 	"leeward/internal/util"
 )
 
@@ -38,20 +40,60 @@ func (j *job) keyFiles() ([]change.File, error) {
 	return change.KeyFiles(j.cfg.Cluster.KeyFile, keys.Without(*j.removed, time.Now()))
 }
 
-// leftBehind returns the node that a replacement takes out, or nil if its host only changes an address. If a host with
-// the node's files runs at the new address, the old one may be a second address of it, and is not barred.
-func (n *node) leftBehind(ctx context.Context, next server) *server {
-	at := slices.Index(n.otherThan(), next.Name)
-	if at < 0 || next.Name == n.cfg.Node.Name || !isOtherHost(n.listed()[at], next) {
+// leftBehind returns the node that a replacement takes out, or nil. The first row that fits applies:
+//
+//	the node                                           is taken out
+//	is this one, or keeps only some of its addresses   no
+//	keeps all, and runs or was just replaced           no: the command is repeated
+//	keeps all                                          yes: another machine gets them
+//	answers at its new address                         yes, but the old address may be a second one of that host
+//	any other                                          yes
+func (n *node) leftBehind(ctx context.Context, given, next server) *server {
+	at := slices.Index(n.otherThan(), given.Name)
+	if at < 0 || given.Name == n.cfg.Node.Name {
 		return nil
 	}
 
 	old := n.listed()[at]
+	keepsAll := isSubset(old.Addresses, next.Addresses) && isSubset(next.Addresses, old.Addresses)
+	switch {
+	case keepsAll && !n.runs(old.Name) && !n.isBeingReplaced(old.Name):
+		return &old
+	case !isOtherHost(old, next):
+		return nil
+	}
+
 	answers, _ := share.Ask(ctx, n.cfg, []server{next}, share.Request{}) // after an error there are none
 	if slices.ContainsFunc(answers, func(a share.Answer) bool { return a.Err == nil }) {
 		old.Addresses = nil
 	}
 	return &old
+}
+
+// stopsNode reports whether the job makes a node stop that runs.
+func (j *job) stopsNode() bool {
+	return j.changesKey() && j.removed.Addresses != nil && j.runs(j.removed.Name)
+}
+
+// checkOtherNameServers refuses to stop a name server while resolvers may have no other.
+func (j *job) checkOtherNameServers() error {
+	for _, f := range j.status.Findings {
+		isOfNameServer := slices.Contains([]trouble.Kind{trouble.NameServer, trouble.NS, trouble.Port}, f.Code)
+		if j.stopsNode() && isOfNameServer && f.Level != api.LevelNote {
+			return change.Refuse("nothing was changed: this would stop Leeward on %s, which may be the only name "+
+				"server that works: %s.\nRepair that first: see leeward status. "+
+				"Or stop Leeward on %[1]s yourself, and repeat the command", j.removed.Name, f.Text)
+		}
+	}
+	return nil
+}
+
+// isBeingReplaced reports whether the change of the key after a node's replacement is not finished.
+func (n *node) isBeingReplaced(name string) bool {
+	keys := state.Directory(n.cfg.State.Directory).Keyring(n.cfg.Cluster)
+	return slices.ContainsFunc(keys.Removed, func(r config.RemovedServer) bool {
+		return r.Name == name && r.HasKey(cluster.FingerprintOf(keys.Key))
+	})
 }
 
 func isOtherHost(old, next server) bool {
@@ -74,7 +116,8 @@ func (j *job) addKeyByHand(s *steps) {
 
 	needsIt := func(m api.Member) bool {
 		isGone := m.Name == j.removed.Name && j.removed.Addresses != nil
-		return !isGone && (!j.cfg.Cluster.Lists(m.Name) || release.Lacks(m.Version, release.Removals))
+		maySync := j.cfg.Cluster.Lists(m.Name) && !release.Lacks(m.Version, release.Removals) && j.mayShare()
+		return !isGone && !maySync && m.Name != j.cfg.Node.Name
 	}
 	names := util.Map(util.Filter(j.status.Members, needsIt), func(m api.Member) string { return m.Name })
 	if len(names) > 0 {
@@ -83,12 +126,25 @@ func (j *job) addKeyByHand(s *steps) {
 	}
 }
 
+// mayShare reports whether this node hands out its files after the job.
+func (j *job) mayShare() bool {
+	cfg, err := j.Load(j.File)
+	return err == nil && cfg.Cluster.ShareSettings
+}
+
+// addFinish adds the last step. A server drops the old key by itself, but cannot write its files.
+func (j *job) addFinish(s *steps) {
+	if j.changesKey() {
+		s.add("Last, on each node, run: leeward keys rotate --finish")
+	}
+}
+
 // printSecrets says what the disk of a removed server can still do.
 func (j *job) printSecrets() {
 	if !j.changesKey() {
 		return
 	}
-	j.Printf("The cluster gets a new gossip key. The old one ends as soon as all nodes have the new one.\n")
+	j.Printf("The cluster gets a new gossip key. Nodes refuse the old one as soon as all have the new one.\n")
 
 	var lines []string
 	for _, v := range share.ValuesOf(j.cfg.Source) {

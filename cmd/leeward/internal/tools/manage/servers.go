@@ -182,7 +182,9 @@ func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) er
 		return change.Refuse("nothing was changed: no node has had the address %s, and %s is that of %s. "+
 			"If you meant the opposite: leeward node replace %[2]s %[1]s", oldWord, newWord, next.Name)
 	}
-	if !n.mentions(old) {
+	if !n.mentions(old) && isListed {
+		n.Printf("%s has replaced %s already.\n", newWord, oldWord)
+	} else if !n.mentions(old) {
 		n.Printf("No node and no record has %s, and %s is in use already. "+
 			"If you meant the opposite: leeward node replace %[2]s %[1]s\n", oldWord, newWord)
 	}
@@ -194,7 +196,10 @@ func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) er
 	}
 
 	job := job{node: n, again: "leeward node replace " + wordOf(old) + " " + newWord, leaving: old.Name}
-	job.drains, job.removed = m.drains(), n.leftBehind(ctx, next)
+	job.drains, job.removed = m.drains(), n.leftBehind(ctx, old, next)
+	if err := job.checkOtherNameServers(); err != nil {
+		return err
+	}
 	if err := job.run(ctx, func(y *edit.YAML) { n.replaceEntry(y, next) }, m.changes); err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func (j *job) print(s steps) {
 
 // addSync adds the step that brings the new settings to some nodes.
 func (j *job) addSync(s *steps, names []string) {
-	if len(names) > 0 && (j.changedConfig || j.settingsDiffer()) {
+	if len(names) > 0 && (j.changedConfig || j.changesKey() || j.settingsDiffer()) {
 		s.add("On %s, run: leeward sync", util.Series(names, "and"))
 	}
 }
@@ -174,6 +174,11 @@ func (j *job) stepsOfReplace(m move) error {
 		return member.Name == name && isLiving(member) && slices.Contains(m.next.Addresses, at.Addr())
 	})
 
+	if j.stopsNode() {
+		j.Printf("Leeward on %s stops now, so resolvers have one name server less until the last step.\n",
+			m.old.Addresses[0])
+	}
+
 	j.addSync(&s, j.otherThan(j.cfg.Node.Name, name))
 	j.addKeyByHand(&s)
 	switch {
@@ -199,6 +204,7 @@ func (j *job) stepsOfReplace(m move) error {
 	if len(m.moved(m.old.Addresses)) > 0 && !m.isOld(m.next.Addresses[0]) {
 		s.add("Keep the old web server running until it gets no more visitors.")
 	}
+	j.addFinish(&s)
 	j.print(s)
 	j.printSecrets()
 	j.printRemaining(m)
@@ -249,6 +255,7 @@ func (j *job) stepsOfRemove(m move) error {
 		s.add("Repeat this command here, to take %s out of the configuration: %s", name, j.again)
 	}
 
+	j.addFinish(&s)
 	j.print(s)
 	j.printSecrets()
 	if names := m.leftWithOneServer(); len(names) > 0 {

@@ -164,11 +164,12 @@ func (s syncing) keep(why string) error {
 	if err == nil {
 		err = s.Commit(change.Plan{Config: s.cfg, Settings: keyFiles})
 	}
+	hasNewKey := s.Result.Changed
 	if err == nil {
 		err = s.CatchUp()
 	}
 
-	if s.Result.Changed {
+	if s.Result.Changed && !hasNewKey {
 		s.Printf("The server has now loaded the files of this host.\n")
 	}
 	if err == nil {

@@ -165,6 +165,18 @@ zones: {directory: ., files: [{origin: a.example, file: a.zone}]}
 	}
 }
 
+func TestNamedFilesHaveProgramsAndPairs(t *testing.T) {
+	dir := t.TempDir()
+	text := "incidents: {exec: [/bin/sh, " + dir + "/notify.sh]}\nzones: {signing: [{zones: a.example, keys: K}]}\n"
+	must(t, createAll(dir, []file{{configName, text, public}}))
+
+	load := func(file string) (*config.Config, error) { return config.Load(config.Options{File: file}) }
+	_, got, err := Installer{Host: change.Host{File: filepath.Join(dir, configName), Load: load}}.ownFiles()
+	if want := strings.Fields("notify.sh K K.private K.key"); !slices.Equal(got, want) || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
 func TestLongInputIsRefused(t *testing.T) {
 	for size, want := range map[int]string{mostInLine / 2: "is missing", mostInLine: "more than 1 MiB"} {
 		path := filepath.Join(t.TempDir(), "input")

@@ -31,6 +31,7 @@ type Installer struct {
 
 	replaces      []string // files that may change; the former ones are kept as NAME.old
 	takesSettings bool     // all files are replaced by those of the other nodes
+	startsOver    bool     // the host also gives up its zones and its state
 }
 
 // Init installs the files of a plan on its primary, and returns what to do on the other hosts.
@@ -321,6 +322,9 @@ func (h Installer) install(ctx context.Context, files []file, peers []share.Answ
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
+	if h.dropsZones(cfg) {
+		lost = h.withoutOldZones(cfg, lost)
+	}
 	if err := h.write(cfg, append(files, util.Filter(lost, h.isFree)...)); err != nil {
 		return err
 	}
@@ -411,6 +415,9 @@ func (h Installer) create(cfg *config.Config, files []file) error {
 
 	if hasService() {
 		err = systemctl("stop")
+	}
+	if err == nil && h.startsOver {
+		err = setStateAside(cfg.State.Directory)
 	}
 	if err == nil && hasExample { // the server would go on to serve its saved copy
 		h.Result.Changed = true

@@ -22,7 +22,6 @@ import (
 	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/internal/util"
 	"leeward/zones"
-	"leeward/zones/textfile"
 )
 
 // Join installs the files of a secret line or, if they were copied, those in the directory. A host that is set up keeps
@@ -57,53 +56,18 @@ func (h Installer) Join(ctx context.Context, in *os.File, copied bool) error {
 		if files[0].Text, err = h.withOwnLines(files); err != nil {
 			return change.Refuse("nothing was changed: cannot keep the lines for this host: %w", err)
 		}
-		h.Printf("The files of this host are from before a server was removed. They are kept as NAME.old.\n")
 	}
-	return h.install(ctx, files, peers)
-}
-
-func (h Installer) ownKeyring() config.Keyring {
-	names, _ := config.Keyring{}.Texts(keyName)
-	return keyringOf(util.Map(names, func(name string) file { return file{Name: name, Text: h.text(name)} }))
-}
-
-// hasFormerKey reports whether some keys were made to replace the newest key of this host.
-func (h Installer) hasFormerKey(keys config.Keyring) bool {
-	own := h.ownKeyring().Finished().Key
-	return own != nil && keys.IsExposed(own) && !slices.Equal(own, keys.Finished().Key)
-}
-
-// replacing lets some files replace those that are left from an earlier configuration. It adds the next key, as
-// absent, if only the earlier one has such a file.
-func (h *Installer) replacing(files []file) []file {
-	next := config.NextKeyFile(keyName)
-	files = util.Filter(files, func(f file) bool { return !f.isAbsent() })
-	if h.takesSettings && keyringOf(files).Next == nil && h.text(next) != "" {
-		files = append(files, file{Name: next})
-	}
-
-	for _, f := range files {
-		mayReplace := h.takesSettings || (f.Name != keyName && f.Name != configName)
-		if mayReplace && h.text(f.Name) != f.Text {
-			h.replaces = util.AppendNew(h.replaces, f.Name)
+	h.startsOver = h.wasRemoved(keyringOf(files))
+	if h.startsOver {
+		if err := h.requireStopped(); err != nil {
+			return err
 		}
 	}
-	return files
-}
 
-// withOwnLines returns a shared configuration with the lines that this host has for itself. Those of node go if the
-// host has another name now.
-func (h Installer) withOwnLines(files []file) (string, error) {
-	own := edit.NewYAML(textfile.Text([]byte(h.text(configName))))
-	if cfg, err := h.try(files); err == nil && !slices.ContainsFunc(own.List("node.name"), cfg.Cluster.Lists) {
-		own.Remove("node")
+	if err = h.install(ctx, files, peers); err == nil && h.takesSettings {
+		h.Printf("The former files of this host are from before a server was removed. They are kept as NAME.old.\n")
 	}
-
-	text, err := own.Text()
-	if err != nil {
-		return "", err
-	}
-	return edit.WithHostOnly(textfile.Text([]byte(files[0].Text)), text)
+	return err
 }
 
 // ownFiles returns the configuration of this host, followed by the files that it names. It also returns the names of
@@ -367,6 +331,7 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 	}
 	present, _ := filepath.Glob(filepath.Join(cfg.Zones.Directory, "*.zone"))
 	hasZones := slices.ContainsFunc(present, func(path string) bool { return path != h.path(exampleZone) })
+	hasZones = hasZones && !h.dropsZones(cfg)
 	isConfigured := !h.isFree(files[0])
 	complete := (hasZones && isConfigured) || slices.ContainsFunc(files, file.isZone) || cfg.Zones.Directory == ""
 	isPrimary := cfg.Cluster.Nodes[0].Name == cfg.Node.Name

@@ -8,6 +8,7 @@
 //	access.go    who may read them
 //	install.go   puts them on this host, for init
 //	join.go      does the same on another host, with the newest settings
+//	again.go     replaces the files of a host from before a removal
 //	service.go   starts the service, and tests the result
 //	steps.go     what the user does next
 package setup
