@@ -99,6 +99,11 @@ func TestExplains(t *testing.T) {
 		{Trouble{ServerDown, "::1", at("::1")}, Trouble{NoPeers, "ns2", at("::1")}, Trouble{NoPeers, "ns2", Site{}}},
 		{Trouble{NodeSilent, "ns1", Site{}}, Trouble{NodeGone, "ns1", Site{}}, Trouble{NodeGone, "ns2", Site{}}},
 		{Trouble{Socket, "ns1/[::1]:53", Site{}}, Trouble{Port, "ns1", Site{}}, Trouble{Port, "ns", Site{}}},
+		{
+			Trouble{KeyChange, "ns1", Site{}},
+			Trouble{Settings, "cluster.nodes", Site{}},
+			Trouble{Settings, "check", Site{}},
+		},
 		{Trouble{State, "ns1", Site{}}, Trouble{Unsaved, "ns1", Site{}}, Trouble{Unsaved, "ns2", Site{}}},
 		{
 			Trouble{CertificateExpired, "1", Site{}},

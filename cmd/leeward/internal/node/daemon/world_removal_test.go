@@ -80,6 +80,7 @@ func (r *removal) takeOut(isReplaced bool) {
 		entry = fmt.Sprintf(`,{name: ns-b, addresses: ["%s"]}`, addrsOf(successor)[0])
 	}
 	text := edited(r.text("a", "leeward.yaml"), `,\{name: ns-b, [^}]*\}`, entry)
+	text = strings.Replace(text, "key_file:", "share_settings: true, key_file:", 1)
 
 	old, _ := r.config("a").Cluster.NodeAt(addrsOf("b")[0])
 	r.install("a", text, r.keyring("a").Without(old, time.Now()))
