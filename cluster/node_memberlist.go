@@ -282,9 +282,10 @@ func localAddrs() []netip.Addr {
 func isLocal(addr netip.Addr) bool { return addr.IsLoopback() || slices.Contains(localAddrs(), addr) }
 
 // memberlistLogger returns a logger for memberlist that writes to the node's log.
-func (n *Node) memberlistLogger() *log.Logger {
-	adapter := &logAdapter{logger: n.logger, now: n.now, refused: n.refused.add, warned: map[string]util.Throttle{}}
-	return log.New(adapter, "", 0)
+func (n *Node) memberlistLogger() *log.Logger { return log.New(n.newLogAdapter(), "", 0) }
+
+func (n *Node) newLogAdapter() *logAdapter {
+	return &logAdapter{logger: n.logger, now: n.now, refused: n.refused.add, warned: map[string]util.Throttle{}}
 }
 
 // logAdapter converts memberlist's log lines, one per call, into structured messages.
@@ -325,18 +326,28 @@ func (t *logAdapter) Write(line []byte) (int, error) {
 
 	switch {
 	case level == slog.LevelWarn && isDecodingError(text):
-		t.refused(refusalOf(text))
-		prefix = "unreadable"
-		text = "received gossip that cannot be read, from a node with another key or another program: " + text
+		t.unreadable(refusalOf(text), text)
+		return len(line), nil
 	case strings.HasPrefix(text, "Conflicting address"), strings.HasPrefix(text, "Refuting a "):
 		level = slog.LevelDebug
 	}
 
+	t.log(level, prefix, text)
+	return len(line), nil
+}
+
+// unreadable counts and logs a packet or stream that was refused.
+func (t *logAdapter) unreadable(why refusal, text string) {
+	t.refused(why)
+	t.log(slog.LevelWarn, "unreadable",
+		"received gossip that cannot be read, from a node with another key or another program: "+text)
+}
+
+func (t *logAdapter) log(level slog.Level, prefix, text string) {
 	if level == slog.LevelWarn && !t.allow(prefix) {
 		level = slog.LevelDebug
 	}
 	t.logger.Log(context.Background(), level, text)
-	return len(line), nil
 }
 
 // refusalOf returns why a message was refused. text is the log line that reports the unreadable message.

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"math/big"
 	"net"
 	"net/netip"
@@ -346,14 +345,14 @@ type demux struct {
 	transport
 	node   *Node
 	gossip chan net.Conn // streams for memberlist
-	logger *log.Logger   // memberlist's logger, which also logs and counts unreadable streams
+	logger *logAdapter
 	ctx    context.Context
 	stop   context.CancelFunc
 	all    sync.WaitGroup
 }
 
 func (n *Node) demultiplex(t transport) *demux {
-	d := &demux{transport: t, node: n, gossip: make(chan net.Conn), logger: n.memberlistLogger()}
+	d := &demux{transport: t, node: n, gossip: make(chan net.Conn), logger: n.newLogAdapter()}
 	d.ctx, d.stop = context.WithCancel(context.Background())
 	d.all.Go(d.run)
 	return d
@@ -459,13 +458,14 @@ func remoteAddr(conn net.Conn) netip.Addr {
 func (d *demux) refuse(conn net.Conn, err error) {
 	conn.Close()
 
+	why := refusedMalformed
 	switch {
 	case isOtherKey(err):
-		err = errOtherKey
+		why, err = refusedKey, errOtherKey
 	case isClosed(err) || errors.Is(err, net.ErrClosed):
 		return
 	}
-	d.logger.Printf("[ERR] failed to receive: %v from=%s", err, conn.RemoteAddr())
+	d.logger.unreadable(why, fmt.Sprintf("failed to receive: %v from=%s", err, conn.RemoteAddr()))
 }
 
 // peekedConn is a connection whose first octets have been read already. The first read takes all that has arrived, not

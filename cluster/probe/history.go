@@ -66,6 +66,7 @@ type history struct {
 	passes       int       // number of consecutive successes of regular probes at the end of the results
 	lastLoss     failure
 	sameLosses   int           // number of consecutive losses with this failure
+	sameKind     int           // the same, whatever its words were
 	failedFor    time.Duration // estimated total length of the outages in fallMemory
 	losses       window
 	score        lossScore // unless rules.scored is set, only of pages that never come
@@ -227,11 +228,15 @@ func (h *history) count(p pendingProbe, now time.Time) {
 	}
 
 	lost := p.outcome != passed
+	if lost && p.failure.kind() != h.lastLoss.kind() {
+		h.sameKind = 0
+	}
 	if lost && p.failure != h.lastLoss {
 		h.lastLoss, h.sameLosses = p.failure, 0
 	}
 	if lost {
 		h.sameLosses++
+		h.sameKind++
 	}
 	isLimit := h.rules.waits && p.failure.cause == steering.CauseRateLimit
 	h.losses.add(lost && p.outcome != delayed && !isLimit)
@@ -514,7 +519,11 @@ func (h *history) nextDetail(changed bool) failure {
 		return h.lastLoss
 	case down && h.failures == 0:
 		return failureIn(*v)
-	case v.Cause == 0, h.sameLosses >= h.rules.fall, h.rules.scored && h.sameLosses >= 2 && h.lastLoss.isTimeout():
+	case v.Cause == 0, h.rules.scored && h.sameKind >= 2 && h.lastLoss.isTimeout():
+		return h.lastLoss
+	case h.sameKind >= h.rules.fall && h.lastLoss.kind() != failureIn(*v).kind():
+		return h.lastLoss
+	case h.sameLosses >= h.rules.fall: // only the words may be new
 		return h.lastLoss
 	}
 	return failureIn(*v)

@@ -459,3 +459,22 @@ func (e adversary) changes(t *testing.T, remember time.Duration) (worst int) {
 	})
 	return maxChanges(log.at[0], time.Minute)
 }
+
+// A server that has refused the probes now fails, each time with other words.
+func TestVoteTakesNewCauseWhateverItsWords(t *testing.T) {
+	h, now := &history{rules: defaultRules}, epoch
+	fail := func(f failure) {
+		now = now.Add(time.Second)
+		h.finish(result{outcome: failed, failure: f, order: h.start(false, now)}, now)
+	}
+
+	for range defaultRules.fall {
+		fail(badStatus(403))
+	}
+	for i := range defaultRules.fall {
+		fail(wrongAnswer(fmt.Sprint("connection reset ", i)))
+	}
+	if h.vote.Cause != steering.CauseWrongAnswer {
+		t.Errorf("the vote is %s", describeVote(h))
+	}
+}

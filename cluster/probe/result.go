@@ -69,6 +69,12 @@ func (f failure) isTimeout() bool    { return f.cause == steering.CauseTimeout }
 func (f failure) isOverdue() bool    { return f.cause == steering.CauseOverdue }
 func (f failure) isPacketLoss() bool { return f.cause == steering.CausePacketLoss }
 
+// kind returns a failure without its words.
+func (f failure) kind() failure {
+	f.text = ""
+	return f
+}
+
 // isWrongAnswer reports whether the server has answered, but not with the page.
 func (f failure) isWrongAnswer() bool {
 	return f.cause == steering.CauseWrongAnswer || f.cause == steering.CauseDenied

@@ -2360,7 +2360,7 @@ components:
           description: '"": outside all colos'
           type: string
         differs:
-          description: 'how long its verdicts have differed with the same network configuration; "": they do not'
+          description: how long its comparable verdicts have differed, or "0.0s"
           type: string
         edition:
           description: 'identifies the zones that it has in files; 0: none'

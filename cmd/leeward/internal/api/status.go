@@ -242,7 +242,7 @@ type Member struct {
 	SheetAge      string   `json:"sheet_age"`      // time since a heartbeat confirmed the votes known here
 	NetworkDigest string   `json:"network_digest"` // as in Status
 	VerdictDigest string   `json:"verdict_digest"` // as in Status
-	Differs       string   `json:"differs"`        // how long its verdicts have differed with the same network configuration; "": they do not
+	Differs       string   `json:"differs"`        // how long its comparable verdicts have differed, or "0.0s"
 	Version       string   `json:"version"`        // its release
 	ClockSkew     string   `json:"clock_skew"`     // its clock minus that of this node
 	Edition       uint32   `json:"edition"`        // identifies the zones that it has in files; 0: none
