@@ -236,7 +236,9 @@ func (v Vote) Released() Vote {
 		return v
 	}
 
-	switch {
+	switch port := v.particulars().port; {
+	case port.number != 0:
+		v.Detail = port.detail(v.Cause)
 	case v.Status != 0:
 		v.Detail = fmt.Sprint("status ", v.Status)
 	case v.Cause == CauseSlow:
@@ -270,6 +272,17 @@ func statusIn(detail string) uint16 {
 
 	status, _ := strconv.ParseUint(digits, 10, 16) // 0 if it is no number
 	return uint16(status)
+}
+
+// detail returns the released Detail that names a port. portIn reads it.
+func (p namedPort) detail(cause Cause) string {
+	fault := portSilent
+	if cause == CauseRefused {
+		fault = portRefuses
+	} else if p.doubted {
+		fault = portDoubted
+	}
+	return fmt.Sprintf("%s port %d %s", p.host, p.number, fault)
 }
 
 // portIn returns the port in a detail such as "192.0.2.10 port 443 refuses".

@@ -110,6 +110,7 @@ func TestMissingVoteImprovesNoVerdict(t *testing.T) {
 
 func TestRewordedDetailKeepsItsCause(t *testing.T) {
 	votes := []Vote{{Cause: CauseDenied, Status: 403}, Vote{Cause: CauseSlow}.WithLimit(time.Second)}
+	votes = append(votes, Vote{Cause: CauseRefused}.with(particulars{port: namedPort{host: "192.0.2.10", number: 443}}))
 	for _, cause := range telling {
 		if cause != CauseSlow && cause != CauseRateLimit {
 			votes = append(votes, Vote{Cause: cause})

@@ -1,7 +1,6 @@
 package steering
 
 import (
-	"fmt"
 	"slices"
 	"time"
 )
@@ -73,14 +72,13 @@ func (n *Network) NamePort(vote Vote, r *Roster, f *Facts) Vote {
 		return vote
 	}
 
-	port, cause, fault := namedPort{host: s.Label(), number: n.portOf(s)}, CauseTimeout, portSilent
-	if !vote.Silent() {
-		cause, fault = CauseRefused, portRefuses
-	} else if f.Before.lines.of(f.Self.Name, &s.Target).doubts(vote) {
-		port.doubted, fault = true, portDoubted
+	port, cause := namedPort{host: s.Label(), number: n.portOf(s)}, CauseRefused
+	if vote.Silent() {
+		cause = CauseTimeout
+		port.doubted = f.Before.lines.of(f.Self.Name, &s.Target).doubts(vote)
 	}
 
-	detail := fmt.Sprintf("%s port %d %s", port.host, port.number, fault)
+	detail := port.detail(cause)
 	if len(detail) > 64 {
 		return vote
 	}

@@ -109,7 +109,7 @@ func (s *surveyor) countImplied(both *[families]survey) {
 func (s *surveyor) addListed(to *survey, vote Vote, service *Service) {
 	if vote.answered() {
 		to.wrongHosts.add(service.endpoint())
-		to.wrongAnswers.add(vote.failure())
+		to.wrongAnswers.add(vote.kind())
 	}
 	if slices.Contains(s.own, service.Addr) {
 		return

@@ -462,7 +462,7 @@ func (e adversary) changes(t *testing.T, remember time.Duration) (worst int) {
 
 // A server that has refused the probes now fails, each time with other words.
 func TestVoteTakesNewCauseWhateverItsWords(t *testing.T) {
-	h, now := &history{rules: defaultRules}, epoch
+	h, now := newHistory(1, defaultRules, false), epoch
 	fail := func(f failure) {
 		now = now.Add(time.Second)
 		h.finish(result{outcome: failed, failure: f, order: h.start(false, now)}, now)
