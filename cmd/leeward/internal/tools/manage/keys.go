@@ -77,9 +77,15 @@ func (j *job) stopsNode() bool {
 
 // checkOtherNameServers refuses to stop a name server while resolvers may have no other.
 func (j *job) checkOtherNameServers() error {
+	if !j.stopsNode() {
+		return nil
+	}
+
 	for _, f := range j.status.Findings {
 		isOfNameServer := slices.Contains([]trouble.Kind{trouble.NameServer, trouble.NS, trouble.Port}, f.Code)
-		if j.stopsNode() && isOfNameServer && f.Level != api.LevelNote {
+		_, isOfItsHost := afterName(f.Subject, j.removed.Name)
+		isOfAnother := f.Subject != j.removed.Name && !isOfItsHost
+		if isOfNameServer && isOfAnother && f.Level != api.LevelNote {
 			return change.Refuse("nothing was changed: this would stop Leeward on %s, which may be the only name "+
 				"server that works: %s.\nRepair that first: see leeward status. "+
 				"Or stop Leeward on %[1]s yourself, and repeat the command", j.removed.Name, f.Text)
@@ -134,8 +140,14 @@ func (j *job) mayShare() bool {
 
 // addFinish adds the last step. A server drops the old key by itself, but cannot write its files.
 func (j *job) addFinish(s *steps) {
-	if j.changesKey() {
-		s.add("Last, on each node, run: leeward keys rotate --finish")
+	if !j.changesKey() {
+		return
+	}
+
+	s.add("Last, on each node, run: leeward keys rotate --finish")
+	old := util.Filter(j.lacking(release.Removals), func(name string) bool { return name != j.removed.Name })
+	if len(old) > 0 {
+		s.add("If %s refuses that only because of %s, add --force.", util.Series(old, "or"), j.removed.Name)
 	}
 }
 
