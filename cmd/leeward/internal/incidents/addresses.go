@@ -281,7 +281,7 @@ func (s *Snapshot) failureReport(on string, one *failure, all []*failure, member
 		if strings.HasPrefix(on, incident.ManyAddresses) {
 			r.Reason = sumUp(all)
 		} else if strings.HasPrefix(on, "source:") {
-			r.Reason, r.Server = one.Label()+": "+r.Reason, one.Label()
+			r.Reason, r.Server = one.Label()+": "+r.Reason, one.Label() // older nodes read the server from the reason
 		}
 	}
 	if h := s.View.Verdicts.Hoster(one.hoster); strings.HasPrefix(on, "hoster:") {

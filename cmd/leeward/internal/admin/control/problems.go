@@ -356,12 +356,12 @@ func (c *Control) noteClientMap(f *api.Findings) {
 	}
 }
 
-// challengeProblems reports ACME challenges that this node does not answer. It reports each cause only once.
+// challengeProblems reports ACME challenges that this node does not answer. It reports each name only once.
 func challengeProblems(f *api.Findings, challenges []api.Challenge) {
-	known := map[string]bool{"": true}
+	known := map[string]bool{}
 	for _, c := range challenges {
-		if !known[c.Problem] {
-			known[c.Problem] = true
+		if c.Problem != "" && !known[c.Name] {
+			known[c.Name] = true
 			name := strings.TrimSuffix(c.Name, ".")
 			f.Add(trouble.ChallengeUnanswered, name,
 				"this node does not answer the challenge at %s: %s", name, c.Problem)
