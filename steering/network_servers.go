@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -13,7 +14,7 @@ import (
 // UplinkCheck is the Check of a service that is a server. No named check can have this name.
 //
 // A firewall may hide a server from the probes. So a node votes on it only after it has passed that node's check.
-const UplinkCheck = "uplink check"
+const UplinkCheck = release.UplinkCheck
 
 // IsServer reports whether a service has the check of the uplinks.
 func (t *Target) IsServer() bool { return t.Check == UplinkCheck }

@@ -8,3 +8,9 @@ const (
 	OneNode      = "one node cannot tell whether the server or the way to it fails"
 	OneNodeDoubt = "; " + OneNode // ends the reason
 )
+
+// Product begins the default answer to version.bind. By this word, nodes recognize Leeward at a name server.
+const Product = "leeward"
+
+// UplinkCheck names the check of the uplinks. It is in metrics, and in the keys of notifications.
+const UplinkCheck = "uplink check"

@@ -8,7 +8,7 @@ import (
 )
 
 // Subjects are text, in a form that all releases share, and older releases report only the words of a reason. This file
-// converts both to the values that decisions use. No other reads them.
+// converts both to the values that decisions use. No other decides by a reason.
 
 // Event is a change, as first reported.
 type Event struct {

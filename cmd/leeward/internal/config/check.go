@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -94,7 +95,7 @@ func (k checker) dns(version string) {
 		c.DNS.NSID = c.Node.Name
 	}
 	if !k.isSet("dns.version") {
-		c.DNS.Version = strings.TrimSpace("leeward " + version)
+		c.DNS.Version = strings.TrimSpace(release.Product + " " + version)
 	}
 	if !k.clean("dns.listen") {
 		return

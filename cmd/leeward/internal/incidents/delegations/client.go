@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/serving/hosts"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
 	"leeward/zones/delegation"
@@ -65,7 +66,7 @@ func (c *client) askSOA(ctx context.Context, to netip.AddrPort, zone string) del
 func (c *client) isLeeward(ctx context.Context, to netip.AddrPort) bool {
 	question := dns.Question{Name: "version.bind.", Qtype: dns.TypeTXT, Qclass: dns.ClassCHAOS}
 	m := c.exchange(ctx, to, &dns.Msg{MsgHdr: dns.MsgHdr{Id: dns.Id()}, Question: []dns.Question{question}}).Msg
-	return m != nil && len(m.Answer) > 0 && strings.Contains(m.Answer[0].String(), "leeward")
+	return m != nil && len(m.Answer) > 0 && strings.Contains(m.Answer[0].String(), release.Product)
 }
 
 // obstacle says why this node cannot send to a name server, or returns "". Its address comes from outside, so the guard
