@@ -26,6 +26,8 @@ const (
 
 	// How long the result of an inquiry counts. Docker waits up to a minute before it starts a container again.
 	believedFor = 75 * time.Second
+	// How much later than usual a host that must stop may be met, before it counts as switched off.
+	lateness = 15 * time.Second
 
 	mostAtOnce     = 16 // incoming inquiries
 	mostRemembered = 64 // hosts that were met
@@ -54,13 +56,31 @@ type Keeper struct {
 	told      recent                // the last meeting at which this node was behind or locked out
 }
 
-// recent is a meeting, and until when it counts.
+// recent is the last meeting with a host.
 type recent struct {
 	meeting
-	until time.Time
+	when         time.Time
+	longestPause time.Duration // between two meetings
 }
 
-func (r recent) counts() bool { return time.Now().Before(r.until) }
+// followedBy returns what is known after another meeting.
+func (r recent) followedBy(m meeting) recent {
+	next := recent{meeting: m, when: time.Now()}
+	if r.isRemembered() {
+		next.longestPause = max(r.longestPause, time.Since(r.when))
+	}
+	return next
+}
+
+func (r recent) isRemembered() bool { return time.Since(r.when) < believedFor }
+
+// counts reports whether the result of the meeting still holds. A host that must stop is met each time that it is
+// started again. So its pauses tell when the owner has switched it off.
+func (r recent) counts() bool {
+	mustStop := r.standing == removed || r.standing == twin
+	isOff := mustStop && time.Since(r.when) > r.longestPause+lateness
+	return r.isRemembered() && !isOff
+}
 
 // NewKeeper returns the keeper of a node. It starts nothing.
 func NewKeeper(o Options) *Keeper {
@@ -370,9 +390,9 @@ func (k *Keeper) inquire(ctx context.Context, to netip.AddrPort) {
 func (k *Keeper) record(m meeting) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	result := recent{m, time.Now().Add(believedFor)}
+	result := k.met[m.at].followedBy(m)
 
-	maps.DeleteFunc(k.met, func(_ netip.Addr, old recent) bool { return !old.counts() })
+	maps.DeleteFunc(k.met, func(_ netip.Addr, old recent) bool { return !old.isRemembered() })
 	delete(k.met, m.at)
 	if m.standing != current && m.standing != finishing && len(k.met) < mostRemembered {
 		k.met[m.at] = result
