@@ -5,6 +5,7 @@
 //	open.go        loads the files, opens the sockets, makes the parts, and connects them
 //	sockets.go     serves the sockets, and opens missing ones later
 //	run.go         starts them, waits until the node may answer, and runs the loop
+//	dismissal.go   ends a node that was removed from the cluster
 //	snapshots.go   what the node reports of itself
 //	upgrade.go     hands the node over to another process
 //
@@ -158,6 +159,8 @@ type Daemon struct {
 	inForce    atomic.Pointer[settings.Settings] // only the loop changes them
 	ready      chan struct{}                     // closed when queries are being answered
 	judgedAt   atomic.Int64                      // when the loop last published a view, in Unix nanoseconds
+
+	isDismissed atomic.Bool // see runUntilDismissed
 
 	lateListeners chan *dnsserver.Listener // to the transports
 

@@ -80,7 +80,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	watchPorts := func(ctx context.Context) error { return d.health.WatchPorts(ctx, d.server, d.config) }
 	tasks := append(d.tasks(), serve, watchPorts, d.control.FollowSetup, d.control.ShareNoTarget, d.loss.Run)
 	tasks = append(tasks, d.alike.Run, d.zones.Watch.Run)
-	tasks = append(tasks, d.risks.Run, d.delegations.Run, d.sharing.Run, d.membership.Run, d.membership.Answer)
+	tasks = append(tasks, d.risks.Run, d.delegations.Run, d.sharing.Run, d.runUntilDismissed, d.membership.Answer)
 	for i, run := range tasks {
 		group.Go(func() error {
 			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)
@@ -385,6 +385,12 @@ func (d *Daemon) startHealth(ctx context.Context) {
 
 // renew makes a view of the configuration, the zones and new verdicts, and publishes it. Only the loop calls it.
 func (d *Daemon) renew() {
+	defer func() { d.judgedAt.Store(time.Now().UnixNano()) }()
+	if d.isDismissed.Load() {
+		d.kernel.publish(withoutZones(*d.View()), d.server, false)
+		return
+	}
+
 	in, before := d.inForce.Load(), d.health.Verdicts()
 	d.zones.Refresh()
 	zones := d.zones.Current()
@@ -413,7 +419,6 @@ func (d *Daemon) renew() {
 	d.zones.Published()
 	d.saver.Save(saved)
 	d.incidents.Observe(incidents.Snapshot{At: time.Now(), View: view, Digest: in.Digest, Zones: zones.Chosen})
-	d.judgedAt.Store(time.Now().UnixNano())
 }
 
 // cookies returns the keys of DNS cookies. They are derived from the gossip key, so that all nodes accept each other's cookies. Nodes

@@ -11,9 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/state"
+	"leeward/dnsserver"
 	"leeward/dnsserver/interop/testenv"
 	"leeward/internal/util"
 )
@@ -157,6 +160,17 @@ func (r *removal) expect(patterns ...string) {
 	r.messages = nil
 }
 
+// expectRefusing checks that a resolver need not wait for a host, and gets no answer from it.
+func (r *removal) expectRefusing(host string) {
+	r.t.Helper()
+	n := r.nodes[host]
+	var reply dns.Msg
+	r.must(reply.Unpack(n.daemon.server.Answer(queries[1][0], visitors[1], dnsserver.UDP, nil)))
+	if n.hasEnded.Load() || reply.Rcode != dns.RcodeRefused {
+		r.t.Errorf("at %s, %s has ended: %t, and replies %s", r.now(), host, n.hasEnded.Load(), &reply)
+	}
+}
+
 // expectDone checks that some hosts are the members, and that the old key is no longer valid on any.
 func (r *removal) expectDone(hosts string) {
 	r.t.Helper()
@@ -244,6 +258,9 @@ func TestWorldsKeepRemovedServerOut(t *testing.T) {
 						r.boot(row.bootsAt)
 					}
 					r.wait(15 * time.Second)
+					if n == 0 && row.isAlive {
+						r.expectRefusing("b")
+					}
 					if n == 0 {
 						r.wait(row.pause)
 					}
