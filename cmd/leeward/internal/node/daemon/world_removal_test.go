@@ -126,7 +126,7 @@ func (r *removal) wait(d time.Duration) {
 		r.messages = append(r.messages, r.messagesWithin(step)...)
 		for _, host := range slices.Sorted(maps.Keys(r.nodes)) {
 			n := r.nodes[host]
-			if host == r.old || !n.serves() {
+			if host == r.old || !n.serves() || n.mayEnd && n.daemon.isDismissed.Load() {
 				continue
 			}
 			if got := addressesIn(n.daemon, queries[1][0], visitors[1]); len(got) != 1 || hostAt(got[0]) != "a" {
