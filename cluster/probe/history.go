@@ -65,8 +65,8 @@ type history struct {
 	failingSince time.Time // start of the first of these failures
 	passes       int       // number of consecutive successes of regular probes at the end of the results
 	lastLoss     failure
-	sameLosses   int           // number of consecutive losses with this failure
-	sameKind     int           // the same, whatever its words were
+	sameLosses   int32         // number of consecutive losses with this failure
+	sameKind     int32         // the same, whatever its words were
 	failedFor    time.Duration // estimated total length of the outages in fallMemory
 	losses       window
 	score        lossScore // unless rules.scored is set, only of pages that never come
@@ -499,6 +499,7 @@ func (h *history) wasBlip() bool {
 //	down                           a success                                    unchanged
 //	down, was about to change      a failure                                    that of the last lost probe
 //	lossy or down                  Check.Fall losses with the same new detail   that of the last lost probe
+//	lossy or down                  Check.Fall losses of the same new kind       that of the last lost probe
 //	lossy or down                  two timeouts of a service or witness         timeout, as early as for an up vote
 //	lossy or down                  other                                        unchanged
 func (h *history) nextDetail(changed bool) failure {
@@ -521,9 +522,9 @@ func (h *history) nextDetail(changed bool) failure {
 		return failureIn(*v)
 	case v.Cause == 0, h.rules.scored && h.sameKind >= 2 && h.lastLoss.isTimeout():
 		return h.lastLoss
-	case h.sameKind >= h.rules.fall && h.lastLoss.kind() != failureIn(*v).kind():
+	case int(h.sameKind) >= h.rules.fall && h.lastLoss.kind() != failureIn(*v).kind():
 		return h.lastLoss
-	case h.sameLosses >= h.rules.fall: // only the words may be new
+	case int(h.sameLosses) >= h.rules.fall: // only the words may be new
 		return h.lastLoss
 	}
 	return failureIn(*v)

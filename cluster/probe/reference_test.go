@@ -300,6 +300,10 @@ func wordsAfter(before steering.Vote, state steering.VoteState, counted []probeR
 			settled = false
 		}
 	}
+	isOtherKind := func(detail string) bool { return described(detail).kind() != described(last).kind() }
+	if len(losses) >= r.fall && isOtherKind(before.Detail) {
+		settled = settled || !slices.ContainsFunc(losses[len(losses)-r.fall:], isOtherKind)
+	}
 	row, passes := failuresAtEnd(counted), passesAtEnd(counted)
 	settled = settled || r.scored && len(losses) >= 2 && last == timeout.text && losses[len(losses)-2] == timeout.text
 	lastRun := 0
