@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -25,10 +26,22 @@ const setupFile = "setup.json"
 // start removes it. It also expires, because the owner may keep a copy. Without it, status asks for recover --new.
 const NewFile = "new-cluster"
 
-const newLayout = "This cluster is new if its first start is before " + time.RFC3339 + "\n"
+// NewText returns the text of NewFile. Its last word is the time at which it expires.
+func NewText() string {
+	until := time.Now().UTC().Add(3 * time.Hour)
+	return "This cluster is new if its first start is before " + until.Format(time.RFC3339) + "\n"
+}
 
-// NewText returns the text of NewFile.
-func NewText() string { return time.Now().UTC().Add(3 * time.Hour).Format(newLayout) }
+// isStillNew reports whether a file with the text of NewText exists, and has not expired.
+func isStillNew(file string) bool {
+	text, _ := os.ReadFile(file)
+	words := strings.Fields(string(text))
+	if len(words) == 0 {
+		return false
+	}
+	until, err := time.Parse(time.RFC3339, words[len(words)-1])
+	return err == nil && !time.Now().After(until)
+}
 
 // Setup is the stage of a node's set-up.
 type Setup struct {
@@ -55,8 +68,7 @@ func (s *Setup) Open(d Directory, node string, c *config.Cluster) error {
 
 	mark := filepath.Join(filepath.Dir(c.KeyFile), NewFile)
 	defer os.Remove(mark) // under systemd, only init and join may do this
-	text, _ := os.ReadFile(mark)
-	if until, err := time.Parse(newLayout, string(text)); err != nil || time.Now().After(until) || c.Nodes[0].Name != node {
+	if !isStillNew(mark) || c.Nodes[0].Name != node {
 		return s.Enter(Empty)
 	}
 	return s.Enter(Waiting)
