@@ -9,19 +9,21 @@ import (
 )
 
 // refusesFor is how long a node refuses queries before it ends, once it knows that it is no node any more. Resolvers
-// wait for a closed port, but after REFUSED they ask the next name server at once. The time is short, because the node
-// still accepts commands that reach no other node.
+// wait for a closed port, but after REFUSED they ask the next name server at once. After its end, the service manager
+// starts it again, with files that the owner may have changed meanwhile.
 const refusesFor = time.Minute
 
-// runUntilDismissed returns an error that wraps membership.ErrNoNode if this host is no node any more.
-func (d *Daemon) runUntilDismissed(ctx context.Context) error {
+// runUntilDismissed returns an error that wraps membership.ErrNoNode if this host is no node any more. Before
+// that, it ends the duties of the node, and refuses queries for a while.
+func (d *Daemon) runUntilDismissed(ctx context.Context, endDuties func()) error {
 	why := d.membership.Run(ctx)
 	if why == nil || !d.Ready() {
 		return why
 	}
 
+	endDuties()
 	d.isDismissed.Store(true)
-	d.renewNow()
+	d.inLoop(ctx, d.renew)
 	d.log.Error("refusing all queries, and ending soon", "error", why, "after", refusesFor.String())
 	select {
 	case <-ctx.Done():
@@ -30,9 +32,6 @@ func (d *Daemon) runUntilDismissed(ctx context.Context) error {
 		return why
 	}
 }
-
-// isShutOut reports whether the other nodes go on without this one. What it sees of them is then not true.
-func (d *Daemon) isShutOut() bool { return d.isDismissed.Load() || d.membership.IsLockedOut() }
 
 // withoutZones returns a view that refuses all queries, transfers and updates.
 func withoutZones(v dnsserver.View) *dnsserver.View {

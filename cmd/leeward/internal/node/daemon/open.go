@@ -473,7 +473,7 @@ func (d *Daemon) connectAdmin() {
 		Effects:   func() *effect.Report { return d.control.Effects() },
 		Listed:    cfg.Cluster,
 		Setup:     &d.setup,
-		LockedOut: d.isShutOut,
+		LockedOut: d.membership.IsLockedOut,
 		Explained: d.membership.Explains,
 		Risks:     d.risks,
 		BadZones:  zoneOrders.Bad,

@@ -36,7 +36,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	ctx, d.stop = context.WithCancel(ctx)
 	defer d.stop()
 	group, ctx := errgroup.WithContext(ctx)
-	d.running = ctx
+	duties, endDuties := context.WithCancel(ctx) // they end early if the node is dismissed
+	defer endDuties()
+	d.running = duties
 	if d.opts.Stopping != nil {
 		defer context.AfterFunc(ctx, func() { d.opts.Stopping(d.stopLimit()) })()
 	}
@@ -73,18 +75,19 @@ func (d *Daemon) Run(ctx context.Context) error {
 	if !d.opts.Crashed.IsZero() && d.gate.JudgeCrash(d.edits(), d.opts.Ended, d.opts.Crashed) {
 		d.zones.Renew()
 	}
-	d.startHealth(ctx)
+	d.startHealth(duties)
 	d.zones.Refresh()
 
-	serve := func(ctx context.Context) error { return d.serve(ctx, started) }
+	serve := func(context.Context) error { return d.serve(ctx, started) }
+	untilDismissed := func(context.Context) error { return d.runUntilDismissed(ctx, endDuties) }
 	watchPorts := func(ctx context.Context) error { return d.health.WatchPorts(ctx, d.server, d.config) }
-	tasks := append(d.tasks(), serve, watchPorts, d.control.FollowSetup, d.control.ShareNoTarget, d.loss.Run)
+	tasks := append(d.tasks(ctx), serve, watchPorts, d.control.FollowSetup, d.control.ShareNoTarget, d.loss.Run)
 	tasks = append(tasks, d.alike.Run, d.zones.Watch.Run)
-	tasks = append(tasks, d.risks.Run, d.delegations.Run, d.sharing.Run, d.runUntilDismissed, d.membership.Answer)
+	tasks = append(tasks, d.risks.Run, d.delegations.Run, d.sharing.Run, untilDismissed, d.membership.Answer)
 	for i, run := range tasks {
 		group.Go(func() error {
 			virtual.Stagger(ctx, time.Duration(i+1)*time.Microsecond)
-			return run(ctx)
+			return run(duties)
 		})
 	}
 
@@ -96,10 +99,11 @@ func (d *Daemon) Run(ctx context.Context) error {
 	return err
 }
 
-// tasks returns everything that runs beside the answers, until the context ends.
-func (d *Daemon) tasks() []func(context.Context) error {
+// tasks returns everything that runs beside the answers, until its context ends. The tasks that keep the process alive
+// use the context of the process instead.
+func (d *Daemon) tasks(process context.Context) []func(context.Context) error {
 	list := []func(context.Context) error{
-		d.loop,
+		func(context.Context) error { return d.loop(process) },
 		d.watchEdits,
 		d.node.Run,
 		d.settings.WatchMap,
@@ -124,7 +128,7 @@ func (d *Daemon) tasks() []func(context.Context) error {
 		d.floods.Run,
 		d.feed.Run,
 		d.readiness.Run,
-		d.reporter.Run,
+		func(context.Context) error { return d.reporter.Run(process) },
 		func(ctx context.Context) error {
 			ownsHeap := virtual.HostOf(ctx) == nil
 			idle := func() bool { return ownsHeap && d.Ready() && !d.zones.Store.Busy() }

@@ -78,7 +78,7 @@ func (r recent) isRemembered() bool { return time.Since(r.when) < believedFor }
 // started again. So its pauses tell when the owner has switched it off.
 func (r recent) counts() bool {
 	mustStop := r.standing == removed || r.standing == twin
-	isOff := mustStop && time.Since(r.when) > r.longestPause+lateness
+	isOff := mustStop && time.Since(r.when) > 2*r.longestPause+lateness // Docker doubles its pause
 	return r.isRemembered() && !isOff
 }
 

@@ -14,9 +14,9 @@ func TestMeetingCountsUntilHostIsOff(t *testing.T) {
 		counts   time.Duration   // after the last one
 	}{
 		"met once":                    {removed, nil, 15 * s},
-		"under systemd":               {removed, []time.Duration{2 * s, 2 * s}, 17 * s},
-		"under Docker":                {twin, []time.Duration{51 * s, 59 * s}, 74 * s},
-		"under Docker, asked in turn": {removed, []time.Duration{59 * s, 0}, 74 * s},
+		"under systemd":               {removed, []time.Duration{2 * s, 2 * s}, 19 * s},
+		"under Docker":                {twin, []time.Duration{13 * s, 26 * s}, 67 * s},
+		"under Docker, asked in turn": {removed, []time.Duration{59 * s, 0}, 75 * s},
 		"on again after a day":        {removed, []time.Duration{59 * s, 24 * time.Hour}, 15 * s},
 		"a host that stays":           {lockedOut, []time.Duration{2 * s}, 75 * s},
 	} {
