@@ -134,7 +134,8 @@ func programTexts(t *testing.T) string {
 		return nil
 	}
 
-	for _, dir := range []string{".", "../../cluster", "../../dnsserver", "../../steering", "../../zones"} {
+	dirs := []string{".", "../../cluster", "../../dnsserver", "../../internal", "../../steering", "../../zones"}
+	for _, dir := range dirs {
 		if err := filepath.WalkDir(dir, read); err != nil {
 			t.Fatal(err)
 		}
