@@ -38,7 +38,7 @@ func (r *removedServers) load() Removed {
 
 func (r *removedServers) bars(addr netip.Addr) bool { return slices.Contains(r.load().Barred, addr) }
 
-// notice records that an address has sent something, if it is that of a removed server.
+// notice records that a removed server has sent something. It ignores other addresses.
 func (r *removedServers) notice(addr netip.Addr) {
 	if !slices.Contains(r.load().Addrs, addr) {
 		return

@@ -14,13 +14,13 @@ type Membership struct {
 	ToldBy      string `json:"told_by,omitempty"`      // the node from which it learned that
 }
 
-// Membership returns what was stored, or the zero value. It changes no file.
+// Membership returns the stored membership, or the zero value. It changes no file.
 func (d Directory) Membership() (Membership, error) {
 	list, err := read[Membership](d, membershipFile)
 	return append(list, Membership{})[0], err
 }
 
-// KeepMembership replaces what was stored.
+// KeepMembership replaces the stored membership.
 func (d Directory) KeepMembership(m Membership) error {
 	return create(d, membershipFile, []Membership{m})
 }

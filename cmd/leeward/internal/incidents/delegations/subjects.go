@@ -170,7 +170,7 @@ func (p *plan) addressesAt(name string) (addrs []netip.Addr) {
 	return addrs
 }
 
-// setFor returns the RRset that answers for a name, which may be that of a wildcard, or nil.
+// setFor returns the RRset that answers for a name, or nil. It may belong to a wildcard.
 func setFor(z *zones.Zone, name zones.Name, qtype uint16) *zones.RRset {
 	if found := z.Lookup([]byte(name), qtype); found.Kind == zones.Answer {
 		return found.Set

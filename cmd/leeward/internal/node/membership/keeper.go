@@ -63,7 +63,7 @@ type recent struct {
 	longestPause time.Duration // between two meetings
 }
 
-// followedBy returns what is known after another meeting.
+// followedBy returns the record of a new meeting with the same host.
 func (r recent) followedBy(m meeting) recent {
 	next := recent{meeting: m, when: time.Now()}
 	if r.isRemembered() {

@@ -8,7 +8,7 @@ import (
 	"leeward/internal/util"
 )
 
-// isChanging reports whether the key in use is that of a removed server.
+// isChanging reports whether a removed server has the key in use.
 func (r roster) isChanging() bool { return r.keys.IsExposed(r.keys.Key) }
 
 // staying returns the other nodes that must get a new key: the listed ones, and any others that were not
@@ -51,7 +51,9 @@ func (r roster) progressOf(staying []string, members []cluster.Member) (p progre
 	}
 
 	usesIt := memberNamed(members, r.self.Name).Key == r.self.Key
-	p.mayFinish = r.keys.Next != nil && p.lacking == nil && isUsed && (usesIt || isAlone)
+	allHaveIt := r.keys.Next != nil && p.lacking == nil
+	allUseIt := isUsed && (usesIt || isAlone)
+	p.mayFinish = allHaveIt && allUseIt
 	return p
 }
 

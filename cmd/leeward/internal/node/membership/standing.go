@@ -5,7 +5,7 @@
 //	inquiry.go   how two hosts tell each other
 //	keys.go      when the new key replaces the old one: a pure decision
 //	keeper.go    does both for a running node
-//	problems.go  what the owner is told
+//	problems.go  reports risks to the owner
 //
 // The newest list of nodes is the one that comes with the newest key. No clock and no counter decides that, so a
 // restored snapshot cannot win.

@@ -264,7 +264,8 @@ func readLine(in *os.File, prompt io.Writer) ([]file, error) {
 		// What follows an early end would go to the shell. One empty line is no end: terminals paste CRLF as two CRs.
 		isBreak := c == '\r' || c == '\n'
 		isEmpty := isBreak && bytes.HasSuffix(text, []byte{c, c})
-		ended = err != nil || c == ctrlD || before != nil && isEmpty
+		isEndOfInput := err != nil || c == ctrlD
+		ended = isEndOfInput || (before != nil && isEmpty)
 		if ended || (isBreak && isLastBreak(r)) {
 			if files := unpack(string(text)); files != nil {
 				fmt.Fprint(prompt, "The line is complete.\r\n")
