@@ -1,0 +1,11 @@
+package api
+
+// The reasons of the drains that leeward node orders, and that the nodes end by themselves. Nodes of all releases pass a
+// reason on, so it serves as a code, and its words must stay.
+const (
+	// ReasonArriving keeps clients from a new address until all running nodes have its colo, and it passes its checks.
+	ReasonArriving = "new: waits for leeward sync and for its checks"
+
+	// ReasonLeaving keeps clients from an address or a colo until no name has it, and no node probes it.
+	ReasonLeaving = "retired: waits for leeward sync"
+)
