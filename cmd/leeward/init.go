@@ -19,18 +19,25 @@ import (
 	"leeward/cmd/leeward/internal/tools/setup"
 )
 
+const coloSyntax = `A colo is one argument:
+NAME=ADDRESS,ADDRESS... with its web servers, followed by any of these:
+
+  ,provider=NAME    its transit or hosting provider; join several with +
+  ,ns=ADDRESS       the host of its name server (default: the first web server)
+  ,location=CITY    a large city, or LATITUDE,LONGITUDE (default: from the built-in map)`
+
 func initCommand() *cobra.Command {
 	var dir, notify, domain, from string
 	var resolvers []string
 	var install, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "init DOMAIN ADDRESS...",
-		Short: "Set up failover between your servers, for a name or a domain",
-		Long: `Write a configuration, a zone and a gossip key for servers that are both web servers and name servers.
+		Short: "Set up failover between your servers or colos, for a name or a domain",
+		Long: `Write a configuration, a zone and a gossip key for a primary and its standbys, or for several colos.
 
 With --install, as root on the primary, init puts them into /etc/leeward, starts the service, and tests it. It prints a
 secret line for "leeward join" on the other servers. Running it again changes nothing. The exit code is 1 if a test
-fails. If DOMAIN begins with https://, the servers are checked over HTTPS.
+fails. DOMAIN may be a URL, also with a port or a path: the servers are checked with it.
 
 A name such as www.example.com moves alone: the domain and its mail stay at your DNS hoster. A registered domain such
 as example.com moves whole. The Public Suffix List tells the two apart. If it is wrong for you, give --domain: the zone
@@ -39,8 +46,11 @@ at your hoster, or DOMAIN again to move it whole.
 With --from, a whole domain keeps the records in your hoster's export. The domain itself and www get the addresses of
 your servers. Each change is printed.
 
-Give one ADDRESS for each server. Clients get the first server whose web site works. Join the IPv4 and IPv6 addresses of
-one server with a comma. If a server is behind NAT, add its private address in the same way.
+Give one ADDRESS for each server, which is both web server and name server. Clients get the first one whose web site
+works. Join the IPv4 and IPv6 addresses of one server with a comma. If a server is behind NAT, add its private address
+in the same way.
+
+To send each client to the nearest colo that works, give a colo in place of each ADDRESS. ` + coloSyntax + `
 
 For several servers, init looks up name servers of the parent zone, and sets them as witnesses: they show a server
 whether its own line works. Without a network, it sets none.
@@ -52,10 +62,13 @@ that --install replaces the untouched example of the package. For a further site
 		Example: `  leeward init www.example.com 192.0.2.10 198.51.100.20 --install                     keep the DNS hoster
   leeward init example.com 192.0.2.10 198.51.100.20 --from export.txt                 move a domain that is in use
   leeward init example.com 192.0.2.10,2001:db8:1::10 198.51.100.20,2001:db8:2::20     with IPv6
-  leeward init example.com 192.0.2.10,10.0.0.5 198.51.100.20 --out dns                the first is behind NAT`,
+  leeward init example.com 192.0.2.10,10.0.0.5 198.51.100.20 --out dns                the first is behind NAT
+  leeward init https://www.example.com --install \
+    ams=192.0.2.10,192.0.2.11,provider=northway,location=Amsterdam \
+    sin=203.0.113.10,ns=203.0.113.53,location=Singapore                               two colos`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				if _, err := setup.Parse(args[0], args[0], nil); err != nil {
+				if _, _, err := setup.ParseSite(args[0]); err != nil {
 					return usageError{err}
 				}
 			}
@@ -179,11 +192,13 @@ func setUp(cmd *cobra.Command, h change.Host, copied bool, install func(setup.In
 func askMissing(lines *bufio.Scanner, out io.Writer, args []string) []string {
 	all := args
 	for {
-		switch len(all) {
-		case 0:
+		switch {
+		case len(all) == 0:
 			fmt.Fprint(out, "One name, such as www.example.com, or a whole domain, such as example.com: ")
-		case 1:
-			fmt.Fprint(out, "Address of the primary server: ")
+		case len(all) == 1:
+			fmt.Fprint(out, "Address of the primary server, or a colo such as ams=192.0.2.10,192.0.2.11: ")
+		case setup.IsColo(all[1]):
+			fmt.Fprint(out, "A further colo, or Enter if there is no other: ")
 		default:
 			fmt.Fprint(out, "Address of a standby server, or Enter if there is no other: ")
 		}

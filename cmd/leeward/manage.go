@@ -33,7 +33,7 @@ func addCommand() *cobra.Command {
 		Short: "Add a web site to the failover, or change its check",
 		Long: `Try the URL on each server, add the site's name to the zone, and print the record for your DNS hoster.
 
-The site gets the same primary and standby as your other sites. It may be in another domain. For a site that Leeward
+The site gets the same servers and steering as your other sites. It may be in another domain. For a site that Leeward
 has already, the URL replaces that of its check, and a name alone keeps it. If that site has only one server, it gets
 the first other node that has the site as its standby.` + howFilesChange,
 		Example: `  leeward add https://shop.example.com
@@ -120,37 +120,50 @@ func nodeCommand() *cobra.Command {
 	const addresses = `
 
 Join the IPv4 and IPv6 addresses of one server with a comma.`
+	const drainsFirst = "In a colo, the command first moves the clients away, which takes steering.ramp and one TTL."
 
 	add := &cobra.Command{
 		Use:   "add ADDRESS",
-		Short: "Add a name server to the cluster",
+		Short: "Add a name server, a colo, or a web server of a colo",
 		Long: `Add a node to the configuration and to the NS records.
 Print the secret line for "leeward join" on the new host, and the records for your DNS hoster. The node needs no web
-server, and gets no visitors.` + addresses + howFilesChange,
-		Example: "  leeward node add 203.0.113.30",
-		Args:    argCount(1, 1),
+server, and gets no visitors.` + addresses + `
+
+If you have colos, give a colo in place of ADDRESS: a new one, or a known one with only its new servers. Your sites get
+these servers gradually, once all nodes have the new settings and the checks pass. ` + coloSyntax + howFilesChange,
+		Example: `  leeward node add 203.0.113.30                         a name server
+  leeward node add gru=203.0.113.70,provider=eastlink   a colo, with its name server
+  leeward node add ams=192.0.2.12                       a web server in the colo ams`,
+		Args: argCount(1, 1),
 	}
 	replace := &cobra.Command{
 		Use:   "replace OLD NEW",
-		Short: "Replace a server with a new one",
+		Short: "Replace a server with a new one, or renumber a colo",
 		Long: `Try the checks of all sites on the address NEW, and write it in place of OLD.
 This changes the configuration, the sites and the name servers. Then print the next steps in a safe order. OLD is an
-address, or the name of a node. It may be dead already. Run the command on a node that stays.` +
-			addresses + howFilesChange,
-		Example: "  leeward node replace 198.51.100.20 203.0.113.30",
-		Args:    argCount(2, 2),
+address, or the name of a node. It may be dead already. Run the command on a node that stays.` + addresses + `
+
+If OLD is the name of a colo, NEW lists all its web servers, or provider=, ns= or location= as for "leeward node add".
+` + drainsFirst + howFilesChange,
+		Example: `  leeward node replace 198.51.100.20 203.0.113.30
+  leeward node replace iad 198.51.100.20,198.51.100.21
+  leeward node replace ams location=Amsterdam`,
+		Args: argCount(2, 2),
 	}
 	remove := &cobra.Command{
 		Use:   "remove SERVER",
-		Short: "Take a server out of the sites and the cluster",
+		Short: "Take a server or a colo out of the sites and the cluster",
 		Long: `Remove a server from the sites and from the NS records, and print the next steps in a safe order.
-SERVER is an address, or the name of a node. A node that still runs stays in the configuration, until you stop it and
-repeat the command. Run the command on a node that stays.` + howFilesChange,
-		Example: "  leeward node remove 203.0.113.30",
-		Args:    argCount(1, 1),
+SERVER is an address, or the name of a node or colo. A node that still runs stays in the configuration, until you stop
+it and repeat the command. Run the command on a node that stays.
+
+` + drainsFirst + howFilesChange,
+		Example: `  leeward node remove 203.0.113.30
+  leeward node remove sin`,
+		Args: argCount(1, 1),
 	}
 
-	return withSubcommands(&cobra.Command{Use: "node", Short: "Add, replace or remove a server"},
+	return withSubcommands(&cobra.Command{Use: "node", Short: "Add, replace or remove a server or a colo"},
 		editing(add, func(ctx context.Context, h change.Host, args []string) error {
 			return manage.AddNode(ctx, h, args[0])
 		}),

@@ -65,6 +65,12 @@ func (d *Database) builtInFamilies() (names []string) {
 // builtInAreas returns the areas of the built-in map. It takes about 1 ms.
 func builtInAreas() ([]areas.Area, error) { return areas.ReadList(strings.NewReader(areasCSV)) }
 
+// Areas returns the areas of the built-in map. Within a country, the largest comes first.
+func Areas() []areas.Area {
+	list, _ := builtInAreas() // the list is part of the program
+	return list
+}
+
 // openBuiltIn opens one family of the built-in map.
 func openBuiltIn(is4 bool) (*locator, error) {
 	list, err := builtInAreas()

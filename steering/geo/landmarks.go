@@ -56,7 +56,7 @@ func (r *regionBuilder) findLandmarks() {
 
 // areasByCountry returns the areas of each country, and all of them under "".
 func areasByCountry() map[string][]areas.Area {
-	list, _ := builtInAreas() // the list is part of the program
+	list := Areas()
 	of := map[string][]areas.Area{}
 	for _, a := range list {
 		of[a.Country] = append(of[a.Country], a)

@@ -67,6 +67,9 @@ type Plan struct {
 
 	// Review may refuse the configuration that the plan would give. It may be nil.
 	Review func(*config.Config) error
+
+	// Prepare runs after the checks, and before anything is written. It may be nil.
+	Prepare func() error
 }
 
 // files returns the files that change, in the order in which to write them. The configuration is last, so that it names
@@ -121,6 +124,12 @@ func (h Host) Commit(p Plan) error {
 		return Refuse("nothing was changed: %w", err)
 	}
 
+	if p.Prepare != nil {
+		if err := p.Prepare(); err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+	}
+
 	// Once the first file is written, only the end or the way back leaves them consistent.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
@@ -136,10 +145,6 @@ func (h Host) Commit(p Plan) error {
 
 	h.Result.Changed = true
 	h.Result.Files = append(h.Result.Files, util.Map(files, func(f File) string { return f.Path })...)
-	for _, r := range p.Drains {
-		h.Printf("Visitors were kept away from the old address, so %s is drained: %s.\n"+
-			"When its data is up to date, run: leeward undrain %[1]s\n", r.Target, r.Reason)
-	}
 	return nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -31,31 +30,22 @@ type site struct {
 
 // parseSite accepts a URL, or a name. A name alone gets a URL with HTTP.
 func parseSite(text string) (s site, err error) {
-	if s.hasScheme = strings.Contains(text, "://"); !s.hasScheme {
-		text = "http://" + text
+	if setup.IsColo(text) && !strings.Contains(text, "/") {
+		return s, change.Refuse("give the name of a site. For a colo or its servers, see: leeward node --help")
 	}
-	u, err := url.Parse(text)
-	if err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) {
-		return s, change.Refuse("%q is not the URL of a web site (example: https://shop.example.com)", util.Cut(text))
+	u, err := setup.ParseURL(text)
+	if err != nil {
+		return s, change.Refuse("%w", err)
 	}
-	if u.User != nil {
-		return s, change.Refuse("a zone is public, so the URL must not have a password. " +
-			"See named checks in docs/guides/checks.md")
-	}
-	if _, err := netip.ParseAddr(u.Hostname()); err == nil {
+	if _, err := netip.ParseAddr(u.Host); err == nil {
 		return s, change.Refuse("%s is an address: give the name of a site. To add a server: leeward node add %[1]s",
-			u.Hostname())
+			u.Host)
 	}
-	if s.name, err = setup.ParseDomain(u.Hostname()); err != nil {
+	if s.name, err = setup.ParseDomain(u.Host); err != nil {
 		return s, change.Refuse("%w", err)
 	}
 
-	u.Host = strings.TrimSuffix(s.name+":"+u.Port(), ":")
-	u.Fragment = ""
-	if u.Path == "" {
-		u.Path = "/"
-	}
-	s.url = strings.NewReplacer(`"`, "%22", `\`, "%5C", " ", "%20", ";", "%3B").Replace(u.String())
+	s.url, s.hasScheme = u.At(s.name), strings.Contains(text, "://")
 	return s, nil
 }
 
@@ -128,7 +118,7 @@ func (n *node) testSite(ctx context.Context, s site, p siteState, confirm Confir
 
 	s.url = p.check(s)
 	var pages []page.Response
-	if strings.HasPrefix(s.url, "http://") || strings.HasPrefix(s.url, "https://") {
+	if isWebURL(s.url) {
 		pages = make([]page.Response, len(p.addresses))
 		util.Concurrently(len(pages), len(pages), func(i int) {
 			pages[i] = page.Get(ctx, s.url, n.reachable(p.addresses[i]))
@@ -203,6 +193,9 @@ func (n *node) addSite(s site, changes []edit.Change) error {
 // comparePages refuses a site that a standby lacks. Its check passes there if the server has a page for any name.
 func (n *node) comparePages(ctx context.Context, s site, p siteState, pages []page.Response) error {
 	servers := p.policy.servers()
+	if servers == nil && len(uplinksOf(n.cfg.Network, p.addresses)) > 0 {
+		return compareEquals(ctx, s, p.addresses, pages)
+	}
 	if len(servers) < 2 {
 		return nil
 	}
@@ -217,8 +210,7 @@ func (n *node) comparePages(ctx context.Context, s site, p siteState, pages []pa
 	for _, standby := range slices.Concat(servers[1:]...) {
 		switch page.Compare(ctx, pageAt[primary], pageAt[standby]) {
 		case page.StandbyLacksSite:
-			return change.Refuse("nothing was changed: the standby %s lacks the site %s: %s.\nTo do: %s",
-				standby, s.url, page.Reason, page.Remedy)
+			return errLacksSite("standby", standby, s.url)
 		case page.StandbyInDoubt:
 			inDoubt = append(inDoubt, standby)
 		case page.PrimaryInDoubt:
@@ -231,6 +223,22 @@ func (n *node) comparePages(ctx context.Context, s site, p siteState, pages []pa
 		n.Printf("warning: %s may lack the site %s: %s.\nTo do: %s\n", a, s.url, page.Reason, page.Remedy)
 	}
 	return nil
+}
+
+// compareEquals is like comparePages, for servers of which none is the primary.
+func compareEquals(ctx context.Context, s site, addresses []netip.Addr, pages []page.Response) error {
+	knowing := slices.IndexFunc(pages, func(r page.Response) bool { return r.IsPage() && !r.IsDefault(ctx) })
+	for i, a := range addresses {
+		if knowing >= 0 && page.Compare(ctx, pages[knowing], pages[i]) == page.StandbyLacksSite {
+			return errLacksSite("server", a, s.url)
+		}
+	}
+	return nil
+}
+
+func errLacksSite(role string, a netip.Addr, url string) error {
+	return change.Refuse("nothing was changed: the %s %s lacks the site %s: %s.\nTo do: %s", role, a, url, page.Reason,
+		page.Remedy)
 }
 
 // siteState is what a name has in its zone.

@@ -1,7 +1,6 @@
 package manage
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -14,9 +13,9 @@ import (
 // drains returns the drains that the new addresses need. What keeps visitors away from a server belongs to its
 // addresses, so without these drains they would go back at once, perhaps to old data.
 func (m move) drains() (list []api.DrainRequest) {
-	for _, old := range slices.SortedFunc(maps.Keys(m.to), netip.Addr.Compare) {
+	for _, old := range m.leaving() {
 		next := m.to[old]
-		if !next.IsValid() || next == old || len(m.overridesOf(next)) > 0 {
+		if !next.IsValid() || len(m.overridesOf(next)) > 0 {
 			continue
 		}
 
@@ -35,13 +34,34 @@ func (n *node) keepingAwayFrom(a netip.Addr) []api.DrainRequest {
 			return []api.DrainRequest{{Reason: "it replaces " + l.Left + ", which clients have left (return=manual)"}}
 		}
 	}
-	return util.Map(n.overridesOf(a), requestOf)
+	return util.Map(slices.DeleteFunc(n.overridesOf(a), isTransit), requestOf)
+}
+
+// isTransit reports whether a drain is one that the nodes end by themselves.
+func isTransit(o api.Override) bool {
+	return o.Reason == api.ReasonArriving || o.Reason == api.ReasonLeaving
+}
+
+// arrivalsOf returns the drains for new servers in colos. A server needs none if a site has it, or if it is drained.
+func (n *node) arrivalsOf(added []netip.Addr) (list []api.DrainRequest) {
+	staysDrained := func(o api.Override) bool { return o.Action != api.Planned && o.Reason != api.ReasonLeaving }
+	for _, a := range added {
+		if len(n.coloSites.with(a)) == 0 && !slices.ContainsFunc(n.overridesOf(a), staysDrained) {
+			target := string(steering.PlaceOfAddress(a))
+			list = append(list, api.DrainRequest{Target: target, Reason: api.ReasonArriving, Force: true, Ahead: true})
+		}
+	}
+	return list
 }
 
 // overridesOf returns the drains of an address, including a planned one.
 func (n *node) overridesOf(a netip.Addr) []api.Override {
+	return n.drainsOf(steering.PlaceOfAddress(a))
+}
+
+func (n *node) drainsOf(place steering.Place) []api.Override {
 	return util.Filter(n.status.Overrides, func(o api.Override) bool {
-		return o.Target == string(steering.PlaceOfAddress(a)) && o.Action != "undrain"
+		return o.Target == string(place) && o.Action != "undrain"
 	})
 }
 

@@ -2,8 +2,13 @@ package manage
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/node/share"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
@@ -11,7 +16,7 @@ import (
 	"leeward/internal/util"
 )
 
-// job changes the configuration and all zones for one server.
+// job changes the configuration and all zones for one server or colo.
 type job struct {
 	*node
 	again   string // the command
@@ -19,7 +24,12 @@ type job struct {
 
 	removed *server // a node whose disk must stay out from now on; nil: none
 
-	drains []api.DrainRequest // for addresses that the job brings in
+	drains    []api.DrainRequest // for addresses that the job brings in
+	departure *departure         // nil: nothing is drained first
+
+	forOtherHomes []string                   // the commands for the zones that other hosts edit; none: the same command
+	editColo      func(coloEditor)           // a further edit of a replacement; may be nil
+	review        func(*config.Config) error // see change.Plan
 
 	changedConfig bool
 	elsewhere     []*change.Zone // zones that need a change, but are not edited on this host
@@ -35,7 +45,7 @@ func (j *job) run(ctx context.Context, editConfig func(*edit.YAML), records reco
 	}
 	j.changedConfig = main.Changes()
 
-	plan := change.Plan{Config: j.cfg, Settings: []change.File{main}, Drains: j.drains}
+	plan := change.Plan{Config: j.cfg, Settings: []change.File{main}, Drains: j.drains, Review: j.review}
 	keyFiles, err := j.keyFiles()
 	if err != nil {
 		return err
@@ -62,10 +72,91 @@ func (j *job) run(ctx context.Context, editConfig func(*edit.YAML), records reco
 	if plan.IsEmpty() {
 		j.Printf("Nothing needs to change on this host.\n")
 	}
-	if err := j.Commit(plan); err != nil {
+	if err := j.commit(ctx, plan); err != nil {
 		return err
 	}
+	if !plan.IsEmpty() {
+		j.printDrains()
+	}
 	return j.CatchUp() // an earlier run may have been killed before the reload
+}
+
+func (j *job) commit(ctx context.Context, plan change.Plan) error {
+	d := j.departure
+	if d == nil {
+		return j.Commit(plan)
+	}
+
+	plan.Prepare = func() error { return d.run(ctx, d.places(len(j.elsewhere) > 0)) }
+	err := j.Commit(plan)
+	if err != nil {
+		err = errors.Join(err, d.undo())
+	}
+	return err
+}
+
+// replace puts new servers in the place of old ones.
+func (j *job) replace(ctx context.Context, m move, t turnover) error {
+	if len(t.added) > 0 {
+		if err := j.coloSites.with(slices.Collect(maps.Keys(m.to))...).test(ctx, j.node, t.added); err != nil {
+			return err
+		}
+	} else if !j.try(ctx, m.trials()) {
+		return change.Refuse("nothing was changed, because visitors would get a server that fails. " +
+			"Set up the sites there, and repeat the command")
+	}
+
+	if !t.returnsByHand() {
+		j.drains, j.departure = j.arrivalsOf(t.added), &departure{turnover: t}
+	}
+	j.drains = append(j.drains, m.drains()...) // the later drain of an address wins
+	j.leaving, j.removed = m.old.Name, j.leftBehind(ctx, m.old, m.next)
+	if err := j.checkOtherNameServers(); err != nil {
+		return err
+	}
+
+	editConfig := func(y *edit.YAML) {
+		j.replaceEntry(y, m.next)
+		if j.editColo != nil {
+			j.editColo(coloEditor{y, j.cfg})
+		}
+		t.editConfig(y)
+	}
+	if err := j.run(ctx, editConfig, m.changes); err != nil {
+		return err
+	}
+	return j.stepsOfReplace(m, t)
+}
+
+// remove takes servers out of the zones and the configuration.
+func (j *job) remove(ctx context.Context, m move, t turnover) error {
+	name := m.old.Name
+	if held := j.zonesOn(name); len(held) > 0 {
+		commands := util.Map(held, func(z *change.Zone) string {
+			return "leeward zone convert " + z.Name() + " --to file"
+		})
+		return change.Refuse("nothing was changed: %s has the file of zone %s. First move each to this host:\n%s",
+			name, util.FirstFew(util.Map(held, (*change.Zone).Name), 3, " and "), strings.Join(commands, "\n"))
+	}
+	if !j.try(ctx, m.trials()) {
+		return change.Refuse("nothing was changed, because visitors would get only servers that fail")
+	}
+
+	m.retired = t.retired
+	j.leaving, j.departure = name, &departure{turnover: t}
+	if at := slices.Index(j.otherThan(), name); at >= 0 && !j.runs(name) {
+		j.removed = &j.listed()[at]
+	}
+
+	editConfig := func(y *edit.YAML) {
+		t.editConfig(y)
+		j.removeEntry(y, name)
+	}
+	if err := j.run(ctx, editConfig, m.changes); err != nil {
+		return err
+	}
+	j.stepsOfRemove(m, t)
+	return nil
 }
 
 // editedConfig returns the configuration after an edit. The other nodes will fetch it, so they must be able to.

@@ -15,14 +15,55 @@ import (
 // model returns the site whose servers a new one gets. Its zone takes the new site, unless that has a zone of its own.
 func (n *node) model(s site) (siteState, error) {
 	candidates := util.Filter(n.zones, func(z *change.Zone) bool { return isInDomain(s, z) || n.mayTakeOthers(z) })
+	if usual := n.usualOfColos(s, candidates); usual.zone != nil && usual.policy.servers() == nil {
+		return usual, nil
+	}
 	if best := n.bestSite(s, candidates); best.zone != nil {
 		return best, nil
 	}
-	if first := n.firstNodes(candidates); first.zone != nil {
+
+	first := n.firstNodes(candidates)
+	if len(n.cfg.Colos) > 1 { // the nodes would send the whole world to the first colo
+		first.addresses, first.policy = n.singleAddressesOfColos(), nearest
+	}
+	if first.zone != nil && len(first.addresses) > 0 {
 		return first, nil
 	}
 	return siteState{}, change.Refuse("no public site fails over between these nodes, so the servers of the new one " +
 		"are unknown. Write its records by hand: docs/guides/addresses.md")
+}
+
+const nearest policy = "v=steer1; policy=nearest"
+
+// usualOfColos returns the usual site among colos. Sites in the new one's domain come first, then those that this host
+// can edit.
+func (n *node) usualOfColos(s site, candidates []*change.Zone) siteState {
+	rank, best := map[*change.Zone]int{}, 1
+	for _, z := range candidates {
+		rank[z] = 1 + 2*oneIf(isInDomain(s, z)) + oneIf(z.IsHere())
+	}
+	for _, other := range n.coloSites {
+		best = max(best, rank[other.zone])
+	}
+	model := coloSites(util.Filter(n.coloSites, func(other coloSite) bool { return rank[other.zone] == best })).usual()
+
+	// Without a policy, addresses outside colos get no clients. With the new site's check, they would.
+	if model.policy == "" {
+		model.addresses, model.policy = without(model.addresses, n.inColo("", model.addresses)), nearest
+	}
+	return model.siteState
+}
+
+// singleAddressesOfColos returns the web servers of colos as leeward init writes them, or none for other colos.
+func (n *node) singleAddressesOfColos() (list []netip.Addr) {
+	for _, colo := range n.cfg.Colos {
+		single := util.Filter(colo.Addresses, netip.Prefix.IsSingleIP)
+		if len(single) == 0 {
+			return nil
+		}
+		list = append(list, util.Map(single, netip.Prefix.Addr)...)
+	}
+	return list
 }
 
 func isInDomain(s site, z *change.Zone) bool { return dns.IsSubDomain(domainOf(z), s.name+".") }

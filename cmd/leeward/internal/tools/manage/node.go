@@ -18,6 +18,15 @@
 //	records.go  what that means for the records
 //	steps.go    what the user does afterwards
 //	sync.go     fetches the settings of another node
+//
+// With colos:
+//
+//	colo_sites.go  the names that are steered among them
+//	colo_word.go   a colo, as the user describes it
+//	colo_add.go    adds a colo, or servers to one
+//	colo_move.go   retires or renumbers a colo, or servers in one
+//	colo_config.go what that means for the configuration
+//	departure.go   moves the clients away first
 package manage
 
 import (
@@ -52,6 +61,7 @@ type node struct {
 	status    api.Status
 	zones     []*change.Zone
 	addresses map[string][]netip.Addr // of each name in the zones
+	coloSites coloSites
 	private   map[zones.Name][]netip.Prefix
 }
 
@@ -100,6 +110,9 @@ func open(h change.Host) (n *node, err error) {
 			n.addresses[r.Name] = append(n.addresses[r.Name], addressOf(r))
 		}
 	}
+	if len(n.cfg.Colos) > 0 {
+		n.coloSites = findColoSites(n.cfg.Network, n.zones)
+	}
 	return n, nil
 }
 
@@ -108,6 +121,45 @@ func (n *node) listed() []config.ListedNode { return n.cfg.Cluster.Nodes }
 func (n *node) isNodeAddress(a netip.Addr) bool {
 	_, listed := n.cfg.Cluster.NodeAt(a)
 	return listed
+}
+
+func (n *node) coloNames() []string {
+	return util.Map(n.cfg.Colos, func(c steering.Colo) string { return c.Name })
+}
+
+// coloOf returns the colo that has an address, or "".
+func (n *node) coloOf(a netip.Addr) string { return n.cfg.Network.ColoName(n.cfg.Network.UplinkOf(a)) }
+
+// inColo returns those of some addresses that a colo has.
+func (n *node) inColo(colo string, addresses []netip.Addr) []netip.Addr {
+	return util.Filter(addresses, func(a netip.Addr) bool { return n.coloOf(a) == colo })
+}
+
+func (n *node) nodesIn(colo string) []server {
+	return util.Filter(n.listed(), func(s server) bool { return s.Colo == colo })
+}
+
+// getsClients reports whether an address is in service for any site.
+func (n *node) getsClients(a netip.Addr) bool {
+	isOut := func(verdict steering.State) bool { return verdict == steering.Down || verdict == steering.Drained }
+	colo, address := n.coloOf(a), a.String()
+	if slices.ContainsFunc(n.status.Colos, func(c api.Colo) bool { return c.Name == colo && isOut(c.Verdict) }) {
+		return false
+	}
+
+	services := util.Filter(n.status.Services, func(s api.Service) bool { return s.Address == address })
+	return len(services) == 0 || slices.ContainsFunc(services, func(s api.Service) bool { return !isOut(s.Verdict) })
+}
+
+// checksThatAreDown returns the checks that fail at all their addresses, as steering.ShortCheck names them.
+func (n *node) checksThatAreDown() map[string]bool {
+	isDown := map[string]bool{}
+	for _, s := range n.status.Services {
+		check := steering.ShortCheck(s.Check)
+		soFar, isKnown := isDown[check]
+		isDown[check] = s.Measured == steering.Down && (soFar || !isKnown)
+	}
+	return isDown
 }
 
 func (n *node) isPrivate(z *change.Zone) bool {

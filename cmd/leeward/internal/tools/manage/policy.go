@@ -77,6 +77,73 @@ func (p policy) servers() (list [][]netip.Addr) {
 	return list
 }
 
+func (p policy) isNone() bool { return strings.EqualFold(p.get("policy"), "none") }
+
+func (p policy) returnsByHand() bool { return strings.EqualFold(p.get("return"), "manual") }
+
+// choice returns the settings that say which servers a client gets, each after a semicolon. It leaves out those that
+// belong to one site.
+func (p policy) choice() (settings string) {
+	ofSite := []string{"check", "expect", "interval", "timeout", "redirects", "fallback"}
+	for _, m := range settingPattern.FindAllStringSubmatch(string(p), -1) {
+		if key := strings.ToLower(m[2]); !slices.Contains(ofSite, key) {
+			settings += "; " + key + "=" + strings.TrimSpace(m[4])
+		}
+	}
+	return settings
+}
+
+// listsAddresses reports whether the choice names single addresses, so that a further one would need a decision.
+func (p policy) listsAddresses() bool { return addressPattern.MatchString(p.choice()) }
+
+// uses reports whether the policy would send clients to a colo.
+func (p policy) uses(colo string) bool {
+	others := p.withoutColo(colo)
+	hasList := p.get("order")+p.get("weight")+p.get("colos") != ""
+	return others.get("not") == p.get("not") && (!hasList || others != p)
+}
+
+// withoutColo returns the policy without a colo in its lists and pins.
+func (p policy) withoutColo(colo string) policy {
+	isOther := func(target string) bool { return strings.TrimSpace(target) != colo }
+	fromList := func(entry string) string {
+		if target, _, _ := strings.Cut(entry, ":"); !isOther(target) {
+			return ""
+		}
+		return entry
+	}
+	fromPin := func(entry string) string {
+		clients, targets, _ := strings.Cut(entry, ":")
+		if kept := util.Filter(strings.Split(targets, "+"), isOther); len(kept) > 0 {
+			return clients + ":" + strings.Join(kept, "+")
+		}
+		return ""
+	}
+
+	return p.rewrite(func(key, value string) string {
+		entries := strings.Split(value, ",")
+		switch key {
+		case "order", "weight", "colos", "not":
+			entries = util.Map(entries, fromList)
+		case "country", "continent", "asn":
+			entries = util.Map(entries, fromPin)
+		default:
+			return value
+		}
+		return strings.TrimSpace(strings.Join(util.Filter(entries, func(e string) bool { return e != "" }), ","))
+	})
+}
+
+// nearestPolicy returns the policy at or above a name, or "".
+func nearestPolicy(policies map[string]policy, name string) policy {
+	for ; name != ""; _, name, _ = strings.Cut(name, ".") {
+		if p, ok := policies[name]; ok {
+			return p
+		}
+	}
+	return ""
+}
+
 // addressPattern matches an address in a list of targets. One with a slash is a network in only=.
 var addressPattern = regexp.MustCompile(`(\[[0-9A-Fa-f:.]+\]|\b\d+\.\d+\.\d+\.\d+\b)(/\d+)?`)
 

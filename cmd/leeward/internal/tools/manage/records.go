@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -118,34 +119,68 @@ func sameFamily(a netip.Addr) func(netip.Addr) bool {
 // move takes a server out of the records, and puts another in its place if there is one.
 type move struct {
 	*node
-	old, next server                    // next has no addresses if old is only removed
-	to        map[netip.Addr]netip.Addr // the new address for each old one; zero: none
-	hosts     []string                  // the old server's names as a name server
+	old, next server          // next has no addresses if old is only removed; both are zero if only web servers move
+	hosts     []string        // the old server's names as a name server
+	hostsInNS map[string]bool // the names of all name servers
+
+	to      map[netip.Addr]netip.Addr // for sites, the new address for each old one; zero: none
+	further []netip.Addr              // new web servers that replace none
+	retired string                    // a colo that policies must no longer name; "": none
 }
 
 func newMove(n *node, old, next server) move {
-	m := move{node: n, old: old, next: next, to: map[netip.Addr]netip.Addr{}}
-	free := util.Filter(next.Addresses, func(a netip.Addr) bool { return !slices.Contains(old.Addresses, a) })
-	for _, a := range old.Addresses {
-		m.to[a] = netip.Addr{}
-		if at := slices.IndexFunc(free, sameFamily(a)); slices.Contains(next.Addresses, a) {
-			m.to[a] = a
-		} else if at >= 0 {
-			m.to[a] = free[at]
-			free = slices.Delete(free, at, at+1)
-		}
-	}
+	m := move{node: n, old: old, next: next}
+	m.to, _ = pair(old.Addresses, next.Addresses)
 
-	seen := map[string]bool{}
+	m.hostsInNS = map[string]bool{}
 	for _, z := range n.zones {
 		for _, r := range nameServers(z) {
-			if !seen[r.Data] && m.isOwnHost(r.Data) {
+			if !m.hostsInNS[r.Data] && m.isOwnHost(r.Data) {
 				m.hosts = append(m.hosts, r.Data)
 			}
-			seen[r.Data] = true
+			m.hostsInNS[r.Data] = true
 		}
 	}
 	return m
+}
+
+// withServers returns the move with other web servers than the node's own addresses.
+func (m move) withServers(old, next []netip.Addr) move {
+	m.to, m.further = pair(old, next)
+	return m
+}
+
+// pair returns the new address of the same family for each old one, and the new ones that are left over.
+func pair(old, next []netip.Addr) (to map[netip.Addr]netip.Addr, free []netip.Addr) {
+	to, free = map[netip.Addr]netip.Addr{}, without(next, old)
+	for _, a := range old {
+		to[a] = netip.Addr{}
+		if at := slices.IndexFunc(free, sameFamily(a)); slices.Contains(next, a) {
+			to[a] = a
+		} else if at >= 0 {
+			to[a] = free[at]
+			free = slices.Delete(free, at, at+1)
+		}
+	}
+	return to, free
+}
+
+// leaving returns the addresses that sites lose, sorted.
+func (m move) leaving() []netip.Addr {
+	all := slices.SortedFunc(maps.Keys(m.to), netip.Addr.Compare)
+	return util.Filter(all, func(a netip.Addr) bool { return m.to[a] != a })
+}
+
+// givenUp returns the addresses that are neither a web server nor a node afterwards.
+func (m move) givenUp() []netip.Addr {
+	isFree := func(a netip.Addr) bool { return m.to[a] != a && !m.isNext(a) && (m.isOld(a) || !m.isNodeAddress(a)) }
+	return util.Filter(util.Unique(m.old.Addresses, m.leaving()), isFree)
+}
+
+// isWebServer reports whether the move concerns an address as that of a web server.
+func (m move) isWebServer(a netip.Addr) bool {
+	_, moves := m.to[a]
+	return moves
 }
 
 func (m move) isRemoval() bool { return len(m.next.Addresses) == 0 }
@@ -172,7 +207,7 @@ func (m move) isNamedAfterIt(host string) bool {
 //
 //	a name with the old address                        gets
 //	is the server's name as a name server              all new addresses
-//	has a policy, or the address of another node too   the new address of the same family
+//	is steered, or has the address of another node     the new address of the same family
 func (m move) changes(z *change.Zone) (changes []edit.Change, err error) {
 	byName, policies := map[string][]edit.Record{}, map[string]policy{}
 	var names []string
@@ -181,8 +216,12 @@ func (m move) changes(z *change.Zone) (changes []edit.Change, err error) {
 		switch {
 		case isPolicy(r):
 			policies[strings.TrimPrefix(r.Name, policyLabel)] = policy(r.Data)
-			changes = append(changes, m.policyChange(r)...)
-		case m.isOld(addressOf(r)):
+			changed, err := m.policyChange(z, r)
+			if err != nil {
+				return nil, err
+			}
+			changes = append(changes, changed...)
+		case m.isOld(addressOf(r)) || m.isWebServer(addressOf(r)):
 			names = append(names, r.Name)
 		case r.Type == dns.TypeNS && m.isRemoval() && slices.Contains(m.hosts, r.Data):
 			changes = append(changes, edit.Change{From: r})
@@ -191,12 +230,11 @@ func (m move) changes(z *change.Zone) (changes []edit.Change, err error) {
 		}
 	}
 
-	isOtherNode := func(a netip.Addr) bool { return m.isNodeAddress(a) && !m.isOld(a) }
 	for _, name := range distinct(names) {
 		records := util.Filter(byName[name], isAddress)
 		wanted := m.next.Addresses
 		if !slices.Contains(m.hosts, name) && !m.isNamedAfterIt(name) {
-			if !isSteered(policies, name) && !slices.ContainsFunc(addressesOf(records), isOtherNode) {
+			if !m.isSite(name, addressesOf(records), nearestPolicy(policies, name)) {
 				continue
 			}
 			if wanted = m.moved(addressesOf(records)); len(wanted) == 0 {
@@ -222,35 +260,63 @@ func (m move) primaryChange(z *change.Zone, soa edit.Record) []edit.Change {
 	return nil
 }
 
-func (m move) policyChange(r edit.Record) []edit.Change {
-	next := r
-	next.Data = string(policy(r.Data).moved(m.to))
-	if next == r {
-		return nil
+// policyChange returns the change of a policy, or none.
+func (m move) policyChange(z *change.Zone, r edit.Record) ([]edit.Change, error) {
+	p := policy(r.Data).moved(m.to)
+	if m.retired != "" {
+		rest := p.withoutColo(m.retired)
+		losesList := func(key string) bool { return p.get(key) != "" && rest.get(key) == "" }
+		if slices.ContainsFunc([]string{"order", "weight", "colos"}, losesList) {
+			return nil, change.Refuse("nothing was changed: the policy of %s uses only colo %s. "+
+				"First give it another, or remove it", siteOf(r), m.retired)
+		}
+		if rest != p && !z.IsHere() {
+			return nil, change.Refuse("nothing was changed: the policy of %s names colo %s, and is edited on %s. "+
+				"Run the command there, or first take the colo out of that policy", siteOf(r), m.retired, m.homeOf(z))
+		}
+		p = rest
 	}
-	return []edit.Change{{From: r, To: next}}
+
+	next := r
+	next.Data = string(p)
+	if next == r {
+		return nil, nil
+	}
+	return []edit.Change{{From: r, To: next}}, nil
 }
 
+// moved returns the addresses that a site has afterwards.
 func (m move) moved(addresses []netip.Addr) (list []netip.Addr) {
 	for _, a := range addresses {
-		if m.isOld(a) {
-			a = m.to[a]
-		}
-		if a.IsValid() {
+		next, moves := m.to[a]
+		switch {
+		case !moves:
 			list = util.AppendNew(list, a)
+		case next.IsValid():
+			list = util.Unique(list, []netip.Addr{next}, util.Filter(m.further, sameFamily(a)))
 		}
 	}
 	return list
 }
 
-// isSteered reports whether the nearest policy at or above a name steers it.
-func isSteered(policies map[string]policy, name string) bool {
-	for ; name != ""; _, name, _ = strings.Cut(name, ".") {
-		if p, ok := policies[name]; ok {
-			return !strings.EqualFold(p.get("policy"), "none")
-		}
+// isSite reports whether a name with some addresses and a policy follows its web servers.
+func (m move) isSite(name string, addresses []netip.Addr, p policy) bool {
+	isOtherNode := func(a netip.Addr) bool { return m.isNodeAddress(a) && !m.isOld(a) && !m.isWebServer(a) }
+	onlyNodesThatStay := !slices.ContainsFunc(addresses, func(a netip.Addr) bool {
+		return m.isOld(a) || !m.isNodeAddress(a)
+	})
+
+	switch {
+	case onlyNodesThatStay && m.hostsInNS[name]:
+		return false
+	case slices.ContainsFunc(addresses, isOtherNode):
+		return true
+	case p != "":
+		return !p.isNone()
 	}
-	return false
+	// After a sync, an old address may be in no colo.
+	inColos := len(uplinksOf(m.cfg.Network, addresses)) > 0
+	return inColos && len(util.Unique(util.Map(addresses, m.cfg.Network.UplinkOf))) > 1
 }
 
 // leftWithOneServer returns the names that lose their last standby.
@@ -268,11 +334,12 @@ func (m move) leftWithOneServer() (names []string) {
 
 // remaining returns the records that still have an old address after the changes.
 func (m move) remaining() (list []edit.Record) {
+	givenUp := m.givenUp()
 	for _, z := range m.zones {
 		changes, _ := m.changes(z) // the job has reported errors
 		for _, r := range edit.Apply(z.Records, changes) {
-			isMention := func(a netip.Addr) bool { return m.to[a] != a && mentionsAddress(r.Data, a) }
-			if slices.ContainsFunc(m.old.Addresses, isMention) {
+			isMention := func(a netip.Addr) bool { return mentionsAddress(r.Data, a) }
+			if slices.ContainsFunc(givenUp, isMention) {
 				list = append(list, r)
 			}
 		}
@@ -297,7 +364,9 @@ func (m move) trials() (list []trial) {
 		old, _ := netip.ParseAddr(s.Address) // a host does not move
 		next, moves := m.to[old]
 		others := util.Filter(services, func(o api.Service) bool {
-			return o.Check == s.Check && o.Address != s.Address
+			other, _ := netip.ParseAddr(o.Address)
+			isRemovedToo := m.isWebServer(other) && !m.to[other].IsValid()
+			return o.Check == s.Check && o.Address != s.Address && !isRemovedToo
 		})
 		working := slices.IndexFunc(others, isUp)
 

@@ -207,7 +207,7 @@ func errSteersOthers(r *removal) error {
 		"First give them policies of their own", r.name, r.steered)
 }
 
-// serverInUse returns the addresses of the first server that visitors can get, or nil.
+// serverInUse returns the addresses of the first server or colo that visitors can get, or nil.
 func (n *node) serverInUse(r *removal) []netip.Addr {
 	p := r.state
 	if p.policy == "" {
@@ -223,6 +223,14 @@ func (n *node) serverInUse(r *removal) []netip.Addr {
 	}
 
 	servers := p.policy.servers()
+	if servers == nil {
+		for _, colo := range n.coloNames() {
+			working := slices.DeleteFunc(util.Filter(n.inColo(colo, p.addresses), n.getsClients), isAvoided)
+			if len(working) > 0 && p.policy.uses(colo) && !p.policy.listsAddresses() {
+				return working
+			}
+		}
+	}
 	for _, addresses := range servers {
 		if len(servers) == 1 || !slices.ContainsFunc(addresses, isAvoided) {
 			return addresses

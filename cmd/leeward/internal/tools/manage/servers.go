@@ -2,18 +2,17 @@ package manage
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
-	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 // server is a node or, without a name, a web server that is none.
@@ -30,12 +29,17 @@ func parseServer(word string) (server, error) {
 // find returns the server that the user means by a name or by addresses, with all its addresses.
 func (n *node) find(word string) (s server, err error) {
 	for _, listed := range n.listed() {
-		if strings.EqualFold(listed.Name, word) {
+		if strings.EqualFold(listed.Name, word) || strings.EqualFold(listed.Name, setup.NodePrefix+word) {
 			return n.withPartners(listed), nil
 		}
 	}
 	if s, err = setup.ParseServer(word); err != nil {
-		return s, change.Refuse("%q is neither an address nor a node%s", util.Cut(word), util.Allowed(n.otherThan()))
+		kinds := "node"
+		if len(n.cfg.Colos) > 0 {
+			kinds = "node or colo"
+		}
+		return s, change.Refuse("%q is neither an address nor a %s%s", util.Cut(word), kinds,
+			util.Allowed(slices.Concat(n.otherThan(), n.coloNames())))
 	}
 
 	s = n.withPartners(s)
@@ -43,6 +47,14 @@ func (n *node) find(word string) (s server, err error) {
 		s.Name, s.Addresses = listed.Name, util.Unique(listed.Addresses, s.Addresses)
 	}
 	return s, nil
+}
+
+// findColo returns the colo that a word names. A node of the same name comes first, unless the word begins with colo:.
+func (n *node) findColo(word string) (name string, ok bool) {
+	if _, isNode := asListed(word, n.otherThan()); isNode {
+		return "", false
+	}
+	return asListed(strings.TrimPrefix(word, "colo:"), n.coloNames())
 }
 
 // entryOf returns the entry of cluster.nodes that has an address of a server.
@@ -70,8 +82,11 @@ func (n *node) withPartners(s server) server {
 	return s
 }
 
-// AddNode adds a name server to the configuration and to the zones.
+// AddNode adds a name server, a colo, or servers of a colo to the configuration and to the zones.
 func AddNode(ctx context.Context, h change.Host, word string) error {
+	if setup.IsColo(word) {
+		return addToColo(ctx, h, word)
+	}
 	added, err := parseServer(word)
 	if err != nil {
 		return err
@@ -89,7 +104,7 @@ func AddNode(ctx context.Context, h change.Host, word string) error {
 		}
 		added = listed
 	} else {
-		added.Name = n.freeName()
+		added.Name, added.Colo = n.freeName(), n.coloOf(added.Addresses[0])
 		editConfig = func(y *edit.YAML) { n.addEntry(y, added) }
 	}
 
@@ -109,22 +124,18 @@ func isSubset(some, all []netip.Addr) bool {
 func (n *node) freeName() string {
 	for number := len(n.listed()) + 1; ; number++ {
 		name := "ns" + strconv.Itoa(number)
-		isMember := slices.ContainsFunc(n.status.Members, func(m api.Member) bool {
-			return m.Name == name && isLiving(m)
-		})
-		if !isMember && !slices.Contains(n.otherThan(), name) && !n.isHostInUse(name) {
+		if n.isFreeName(name) {
 			return name
 		}
 	}
 }
 
+func (n *node) isFreeName(name string) bool {
+	return !n.runs(name) && !slices.Contains(n.otherThan(), name) && !n.isHostInUse(name)
+}
+
 func (n *node) addEntry(y *edit.YAML, s server) {
-	quoted := util.Map(s.Addresses, func(a netip.Addr) string { return edit.Scalar(a.String()) })
-	entry := fmt.Sprintf("{name: %s, addresses: [%s]", s.Name, strings.Join(quoted, ", "))
-	if s.Local.IsValid() {
-		entry += ", local: " + edit.Scalar(s.Local.String())
-	}
-	y.Append("cluster.nodes", entry+"}")
+	y.Append("cluster.nodes", setup.NodeEntry(s))
 
 	// The new host gets no zone files, so it must follow those that may have some.
 	follow := y.List("zones.follow")
@@ -145,17 +156,21 @@ func (n *node) admit(y *edit.YAML, s server) {
 	}
 }
 
-// ReplaceNode gives a server other addresses, in the configuration and in the zones. Its name and role stay.
+// ReplaceNode gives a server or a colo other addresses, in the configuration and in the zones. Names and roles stay.
 func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) error {
-	next, err := parseServer(newWord)
-	if err != nil {
-		return err
-	}
 	n, err := open(h)
 	if err != nil {
 		return err
 	}
+	if colo, ok := n.findColo(oldWord); ok {
+		return renumberColo(ctx, n, colo, newWord)
+	}
+
 	old, err := n.find(oldWord)
+	if err != nil {
+		return err
+	}
+	next, err := parseServer(newWord)
 	if err != nil {
 		return err
 	}
@@ -190,20 +205,8 @@ func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) er
 	}
 
 	m := newMove(n, old, next)
-	if !n.try(ctx, m.trials()) {
-		return change.Refuse("nothing was changed, because visitors would get a server that fails. "+
-			"Set up the sites on %s, and repeat the command", next.Addresses[0])
-	}
-
-	job := job{node: n, again: "leeward node replace " + wordOf(old) + " " + newWord, leaving: old.Name}
-	job.drains, job.removed = m.drains(), n.leftBehind(ctx, old, next)
-	if err := job.checkOtherNameServers(); err != nil {
-		return err
-	}
-	if err := job.run(ctx, func(y *edit.YAML) { n.replaceEntry(y, next) }, m.changes); err != nil {
-		return err
-	}
-	return job.stepsOfReplace(m)
+	job := job{node: n, again: "leeward node replace " + wordOf(old) + " " + newWord}
+	return job.replace(ctx, m, turnoverOf(m))
 }
 
 // checkFamilies refuses to drop an address family that the user has not mentioned. Only the user knows whether the host
@@ -262,15 +265,20 @@ func (n *node) replaceEntry(y *edit.YAML, next server) {
 	n.admit(y, next)
 }
 
-// RemoveNode takes a server out of the zones. A node stays in the configuration while it runs, because it must go on
-// answering correctly until resolvers have forgotten it.
+// RemoveNode takes a server or a colo out of the zones. A node stays in the configuration while it runs, because it
+// must go on answering correctly until resolvers have forgotten it.
 func RemoveNode(ctx context.Context, h change.Host, word string) error {
 	n, err := open(h)
 	if err != nil {
 		return err
 	}
+	if colo, ok := n.findColo(word); ok {
+		return retireColo(ctx, n, colo)
+	}
+
+	word = strings.TrimPrefix(word, "colo:")
 	old, err := n.find(word)
-	if err != nil && isNodeName(word) {
+	if err != nil && (isNodeName(word) || n.wasColo(strings.TrimPrefix(word, setup.NodePrefix))) {
 		n.Printf("%s is not a node. If another node still lists it, run there: leeward sync\n", word)
 		return n.CatchUp() // an earlier run may have been killed before the reload
 	}
@@ -281,27 +289,17 @@ func RemoveNode(ctx context.Context, h change.Host, word string) error {
 	if old.Name == n.cfg.Node.Name {
 		return n.refuseSelf()
 	}
-	if held := n.zonesOn(old.Name); len(held) > 0 {
-		commands := util.Map(held, func(z *change.Zone) string {
-			return "leeward zone convert " + z.Name() + " --to file"
-		})
-		return change.Refuse("nothing was changed: %s has the file of zone %s. First move each to this host:\n%s",
-			old.Name, util.FirstFew(util.Map(held, (*change.Zone).Name), 3, " and "), strings.Join(commands, "\n"))
-	}
 
 	m := newMove(n, old, server{})
-	if !n.try(ctx, m.trials()) {
-		return change.Refuse("nothing was changed, because visitors would get only servers that fail")
-	}
+	job := job{node: n, again: "leeward node remove " + word}
+	return job.remove(ctx, m, turnoverOf(m))
+}
 
-	job := job{node: n, again: "leeward node remove " + word, leaving: old.Name}
-	if at := slices.Index(n.otherThan(), old.Name); at >= 0 && !n.runs(old.Name) {
-		job.removed = &n.listed()[at]
-	}
-	if err := job.run(ctx, func(y *edit.YAML) { n.removeEntry(y, old.Name) }, m.changes); err != nil {
-		return err
-	}
-	return job.stepsOfRemove(m)
+// wasColo reports whether a word is the name of a colo that has been retired.
+func (n *node) wasColo(word string) bool {
+	word = strings.ToLower(word)
+	wasItsNode := func(r config.RemovedServer) bool { return r.Name == setup.NodePrefix+word }
+	return slices.ContainsFunc(n.cfg.Cluster.Removed, wasItsNode) || len(n.drainsOf(steering.Place("colo:"+word))) > 0
 }
 
 // isNodeName reports whether a word is a name that leeward init or AddNode may have given.

@@ -212,7 +212,8 @@ func ttlOf(records []edit.Record, a netip.Addr) uint32 {
 	return siteTTL
 }
 
-// newPolicy returns the policy that leeward init would write, with the model's servers and its way of returning.
+// newPolicy returns the policy that leeward init would write, with the model's servers and its way of returning. Among
+// colos, it has all settings of the model's choice.
 func (n *node) newPolicy(s site, model siteState) policy {
 	if model.policy == "" {
 		return ""
@@ -222,8 +223,12 @@ func (n *node) newPolicy(s site, model siteState) policy {
 	if len(n.lacking(release.PageSettings)) == 0 {
 		check += setup.CheckSettings
 	}
+	if model.policy.servers() == nil {
+		return policy("v=steer1; check=" + check + model.policy.choice())
+	}
+
 	p := policy(setup.Policy(check, model.policy.get("order")))
-	if strings.EqualFold(model.policy.get("return"), "manual") {
+	if model.policy.returnsByHand() {
 		p = p.with("return", "manual")
 	}
 	return p

@@ -16,11 +16,14 @@ import (
 	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/trouble"
 	"leeward/internal/util"
+	"leeward/steering"
 	"leeward/zones"
 )
 
 // mostListed limits the lines of one step.
 const mostListed = 20
+
+const keepWebServer = "Keep the old web server running until it gets no more visitors."
 
 // steps are what the user must do, in this order.
 type steps []string
@@ -69,9 +72,10 @@ func (j *job) addSync(s *steps, names []string) {
 }
 
 func (j *job) settingsDiffer() bool {
-	return slices.ContainsFunc(j.status.Findings, func(f api.Finding) bool {
-		return f.Code == trouble.Settings
-	})
+	hasOtherColos := func(m api.Member) bool { return isLiving(m) && m.NetworkDigest != j.status.NetworkDigest }
+	isOfSettings := func(f api.Finding) bool { return f.Code == trouble.Settings }
+	return slices.ContainsFunc(j.status.Findings, isOfSettings) ||
+		(len(j.cfg.Colos) > 0 && slices.ContainsFunc(j.status.Members, hasOtherColos))
 }
 
 // addElsewhere adds the steps for the zones that other hosts edit.
@@ -85,7 +89,10 @@ func (j *job) addElsewhere(s *steps) {
 		}
 	}
 
-	if len(homes) > 0 {
+	if len(homes) > 0 && len(j.forOtherHomes) > 0 {
+		s.add("On %s, for the zone files there, run:\n     %s", util.Series(homes, "and"),
+			strings.Join(j.forOtherHomes, "\n     "))
+	} else if len(homes) > 0 {
 		s.add("On %s, for the zone files there, run: %s", util.Series(homes, "and"), j.again)
 	}
 	s.addList("Make the same change on the primary server of these zones:", foreign)
@@ -143,30 +150,93 @@ func targetsOf(records []edit.Record) []string {
 	return distinct(util.Map(records, func(r edit.Record) string { return r.Data }))
 }
 
-func (j *job) stepsOfAdd(added server) error {
-	var s steps
-	j.addSync(&s, j.otherThan(j.cfg.Node.Name, added.Name))
-	if !j.runs(added.Name) {
-		if err := j.addJoin(&s, added); err != nil {
-			return err
-		}
+// addNode adds the steps that bring the settings to all nodes, and start a new one.
+func (j *job) addNode(s *steps, added server) error {
+	if added.Name == "" || j.runs(added.Name) {
+		j.addSync(s, j.otherThan(j.cfg.Node.Name))
+		return nil
 	}
-	j.addElsewhere(&s)
+	j.addSync(s, j.otherThan(j.cfg.Node.Name, added.Name))
+	return j.addJoin(s, added)
+}
 
+// addDelegation adds the steps that lead resolvers to a new node.
+func (j *job) addDelegation(s *steps, added server) {
 	delegations := j.delegationsOf(added.Name)
-	j.addAddresses(&s, targetsOf(delegations), added.Addresses)
+	j.addAddresses(s, targetsOf(delegations), added.Addresses)
 	s.addList("Where the DNS hoster or registrar has NS records for these zones, add:", util.Map(delegations, formLine))
 	if len(delegations) == 0 {
 		s.add("No name server is named after its node, so add %s to the NS records yourself.", added.Name)
 	}
+}
+
+func (j *job) stepsOfAdd(added server) error {
+	var s steps
+	if err := j.addNode(&s, added); err != nil {
+		return err
+	}
+	j.addElsewhere(&s)
+	j.addDelegation(&s, added)
 
 	j.Printf("%s is the node %s. It answers queries and probes your servers, and gets no visitors.\n",
 		added.Addresses[0], added.Name)
+	if len(j.cfg.Colos) > 0 {
+		j.Printf("To add a web server, name its colo: leeward node add COLO=%s\n", wordOf(added))
+	}
 	j.print(s)
 	return nil
 }
 
-func (j *job) stepsOfReplace(m move) error {
+func (j *job) stepsOfGrowth(g growth) error {
+	var s steps
+	if err := j.addNode(&s, g.node); err != nil {
+		return err
+	}
+	j.addElsewhere(&s)
+	if g.addsNameServer() {
+		j.addDelegation(&s, g.node)
+	} else if g.node.Name != "" {
+		j.Printf("A domain can have %d name servers, so %s only probes.\n", setup.MostNameServers, g.node.Name)
+	}
+
+	if g.isNew {
+		j.Printf("%s is a new colo, with the node %s.\n", g.Name, g.node.Name)
+	}
+	j.print(s)
+	if len(g.leftOut) > 0 {
+		j.Printf("These names were not changed. If they should get the servers, edit them after these steps:%s\n",
+			listOf(g.leftOut))
+	}
+	return nil
+}
+
+// printDrains says when the new addresses get clients.
+func (j *job) printDrains() {
+	var arriving []netip.Addr
+	for _, r := range j.drains {
+		a, _ := steering.Place(r.Target).Address() // all are addresses
+		if r.Reason == api.ReasonArriving {
+			arriving = append(arriving, a)
+			continue
+		}
+		arriving = without(arriving, []netip.Addr{a})
+		j.Printf("Visitors were kept away from the old address, so %s is drained: %s.\n"+
+			"When its data is up to date, run: leeward undrain %[1]s\n", r.Target, r.Reason)
+	}
+
+	if len(arriving) > 0 {
+		j.Printf("Clients get %s gradually, once all running nodes have these settings and the checks pass.\n",
+			series(arriving))
+	}
+}
+
+func (j *job) printWarnings(t turnover) {
+	for _, warning := range t.warnings() {
+		j.Printf("warning: %s\n", warning)
+	}
+}
+
+func (j *job) stepsOfReplace(m move, t turnover) error {
 	var s steps
 	name := m.next.Name
 	hasJoined := slices.ContainsFunc(j.status.Members, func(member api.Member) bool {
@@ -192,21 +262,22 @@ func (j *job) stepsOfReplace(m move) error {
 		}
 	}
 	j.addElsewhere(&s)
-	if len(j.elsewhere) > 0 {
+	if len(j.elsewhere) > 0 && len(m.leaving()) > 0 {
 		j.Printf("Some zones keep the old address until the step for them below. "+
-			"Until then, leeward join and leeward status still test %s.\n", m.old.Addresses[0])
+			"Until then, leeward join and leeward status still test %s.\n", m.leaving()[0])
 	}
 
 	j.addAddresses(&s, m.hosts, m.next.Addresses)
 	if name != "" && len(m.hosts) == 0 {
 		s.add("If %s is a name server, change its address at the DNS hoster or registrar.", name)
 	}
-	if len(m.moved(m.old.Addresses)) > 0 && !m.isOld(m.next.Addresses[0]) {
-		s.add("Keep the old web server running until it gets no more visitors.")
+	if len(t.gone) > 0 || (len(m.moved(m.leaving())) > 0 && isOtherHost(m.old, m.next)) {
+		s.add(keepWebServer)
 	}
 	j.addFinish(&s)
 	j.print(s)
 	j.printSecrets()
+	j.printWarnings(t)
 	j.printRemaining(m)
 	return nil
 }
@@ -225,7 +296,7 @@ func (j *job) addHandOver(s *steps, m move) {
 		"join.", old, supervisor.Here().Disable)
 }
 
-func (j *job) stepsOfRemove(m move) error {
+func (j *job) stepsOfRemove(m move, t turnover) {
 	var s steps
 	name := m.old.Name
 	runs := j.runs(name)
@@ -239,6 +310,9 @@ func (j *job) stepsOfRemove(m move) error {
 		s.add("To take changes from the console and the API without %s, run here: leeward recover", name)
 	}
 	j.addElsewhere(&s)
+	if len(t.gone) > 0 {
+		s.add(keepWebServer)
+	}
 
 	if outside := m.outsideRecords(j.delegationsOf(name)); name != "" && len(outside) > 0 {
 		s.addList("At the DNS hoster or registrar, remove these records if they exist:", outside)
@@ -256,8 +330,15 @@ func (j *job) stepsOfRemove(m move) error {
 	}
 
 	j.addFinish(&s)
+	if t.retired != "" {
+		j.Printf("Colo %s is retired.\n", t.retired)
+		for _, other := range util.Filter(j.nodesIn(t.retired), func(other server) bool { return other.Name != name }) {
+			s.add("The node %s stays, outside all colos. To remove it: leeward node remove %[1]s", other.Name)
+		}
+	}
 	j.print(s)
 	j.printSecrets()
+	j.printWarnings(t)
 	if names := m.leftWithOneServer(); len(names) > 0 {
 		j.Printf("warning: these names now have one server, and no failover:%s\n", listOf(names))
 	}
@@ -265,7 +346,6 @@ func (j *job) stepsOfRemove(m move) error {
 		j.Printf("warning: with one node there is no failover, and some registries require two name servers\n")
 	}
 	j.printRemaining(m)
-	return nil
 }
 
 // outsideRecords returns the records that lead resolvers to the old server, those of the delegations first.
@@ -290,8 +370,8 @@ func (j *job) printRemaining(m move) {
 	text, _ := os.ReadFile(j.File) // the job has just read it
 	staysListed := m.isRemoval() && j.runs(m.old.Name)
 	for i, line := range strings.Split(string(text), "\n") {
-		isMention := func(a netip.Addr) bool { return m.to[a] != a && mentionsAddress(line, a) }
-		if !staysListed && slices.ContainsFunc(m.old.Addresses, isMention) {
+		isMention := func(a netip.Addr) bool { return mentionsAddress(line, a) }
+		if !staysListed && slices.ContainsFunc(m.givenUp(), isMention) {
 			lines = append(lines, fmt.Sprintf("%s, line %d", j.File, i+1))
 		}
 	}

@@ -36,15 +36,17 @@ type Installer struct {
 
 // Init installs the files of a plan on its primary, and returns what to do on the other hosts.
 func (h Installer) Init(ctx context.Context, s Plan, resolvers []netip.AddrPort) (next string, err error) {
-	if p := s.hosts[0]; len(among(h.Addresses, p.v4, p.v6, p.local)) == 0 {
-		return "", change.Refuse("this host does not have the address %s: run init on the primary. Behind NAT, "+
-			`give each server with the address that "ip address" shows there, as in %[1]s,10.0.0.5`, p.addresses()[0])
+	if s.hosts, err = h.ownFirst(s); err != nil {
+		return "", err
 	}
 
 	if h.isSetUp() {
 		err = h.initAgain(ctx, s)
 	} else {
 		err = h.initFirst(ctx, s, resolvers)
+	}
+	if err == nil && len(s.colos) > 0 && !hasService() {
+		err = s.colos.try(ctx, h.Host, s.checkURL())
 	}
 	if err != nil {
 		return "", err
@@ -57,8 +59,25 @@ func (h Installer) Init(ctx context.Context, s Plan, resolvers []netip.AddrPort)
 	if err == nil {
 		h.Result.Line, err = h.line(written.ModTime()) // so that a repeated init prints the same
 	}
-	return fmt.Sprintf("%s\nOn each standby, run %q, and paste this secret line:\n%s\n%s",
-		firewall, supervisor.Here().Join, h.Result.Line, LastStep), err
+	return fmt.Sprintf("%s\nOn %s, run %q, and paste this secret line:\n%s\n%s",
+		firewall, s.joiningHosts(), supervisor.Here().Join, h.Result.Line, LastStep), err
+}
+
+// ownFirst returns the hosts of a plan, beginning with this one. Only colos may be in any order.
+func (h Installer) ownFirst(s Plan) ([]host, error) {
+	const behindNAT = `Behind NAT, give each server with the address that "ip address" shows there, ` +
+		"as in %[1]s,10.0.0.5"
+	first := s.hosts[0].addresses()[0]
+	at := slices.IndexFunc(s.hosts, func(p host) bool { return len(among(h.Addresses, p.v4, p.v6, p.local)) > 0 })
+
+	switch {
+	case at != 0 && len(s.colos) == 0:
+		return nil, change.Refuse("this host does not have the address %s: run init on the primary. "+behindNAT, first)
+	case at < 0:
+		return nil, change.Refuse("this host is not the name server of any colo: run init on %s, or add "+
+			"ns=ADDRESS to the colo of this host. "+behindNAT, first)
+	}
+	return slices.Concat(s.hosts[at:at+1], s.hosts[:at], s.hosts[at+1:]), nil
 }
 
 // isSetUp reports whether this host has a configuration other than the example.
@@ -83,13 +102,16 @@ func (h Installer) initFirst(ctx context.Context, s Plan, resolvers []netip.Addr
 // initAgain adds what a host that is set up lacks of a plan. All that the host has stays.
 //
 //	the plan has                          then
-//	a server that is no node              an error, which names leeward node
+//	a server that the host does not know  an error, which names leeward node
 //	a site that its zone lacks            an error, which names leeward add
 //	a zone that the host does not serve   its file is created
 //	another URL to notify                 it replaces the former one
 func (h Installer) initAgain(ctx context.Context, s Plan) error {
 	cfg, err := h.ownConfig()
 	if err != nil {
+		return err
+	}
+	if err := s.colos.compare(h.Host, cfg); err != nil {
 		return err
 	}
 	for i, server := range s.hosts {
@@ -225,8 +247,12 @@ func (h Installer) compareSite(s Plan, records []edit.Record) error {
 	}
 
 	for _, r := range records {
-		if r.Name == "_steer."+name && s.https && strings.Contains(r.Data, "check=http://") {
+		switch {
+		case r.Name != "_steer."+name:
+		case s.url.isHTTPS() && strings.Contains(r.Data, "check=http://"):
 			h.Printf("The site is checked over HTTP. To change that, run: leeward add %s\n", s.checkURL())
+		case !s.url.isFrontPage() && !strings.Contains(r.Data, "check="+s.checkURL()+";"):
+			h.Printf("The site is checked with another URL. To change that, run: leeward add %s\n", s.checkURL())
 		}
 	}
 	if s.export != nil {

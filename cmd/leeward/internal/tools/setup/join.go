@@ -348,7 +348,7 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 			conn, err := self.DialDNSAt(ctx, n.Name, at)
 			if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
 				silent = append(silent, fmt.Errorf("port %d of the %s (%s) does not answer: start Leeward there, "+
-					"and open the port for UDP and TCP", at.Port(), role(i), a))
+					"and open the port for UDP and TCP", at.Port(), role(i, n), a))
 				continue
 			} else if err != nil {
 				return nil, fmt.Errorf("%s: %w.\nIf Leeward runs there, run leeward join here. %s", at, err, printAgain)
@@ -386,7 +386,12 @@ func (h Installer) lostZones(ctx context.Context, cfg *config.Config, files []fi
 }
 
 // role returns what the entry at an index of cluster.nodes is called. A third node need not have a web server.
-func role(node int) string { return []string{"primary", "standby", "further node"}[min(node, 2)] }
+func role(index int, n config.ListedNode) string {
+	if n.Colo != "" {
+		return "node " + n.Name
+	}
+	return []string{"primary", "standby", "further node"}[min(index, 2)]
+}
 
 func fileOf(z *zones.Zone, dir string) file {
 	lines := util.Map(slices.Collect(z.All()), zones.Record.String)

@@ -64,7 +64,7 @@ const untestedFile = ".notify-untested"
 func (h Installer) Start(ctx context.Context, copied bool) error {
 	inContainer := supervisor.IsContainer()
 	if !inContainer && !hasService() {
-		h.Printf("This host has no systemd service, so nothing is tested. " +
+		h.Printf("This host has no systemd service, so Leeward is not tested. " +
 			"Start the server: leeward serve --last-good\n")
 		return nil
 	}
@@ -78,7 +78,7 @@ func (h Installer) Start(ctx context.Context, copied bool) error {
 	case !inContainer:
 		err = h.run(server)
 	case isKnownStopped(cfg):
-		h.Printf("Nothing is tested yet. Start the server, and test it:\n"+
+		h.Printf("Leeward is not tested yet. Start the server, and test it:\n"+
 			"  %s\n  docker compose exec leeward leeward join --copied\n", supervisor.Here().Start)
 		return h.markUntested(cfg)
 	default:
@@ -104,7 +104,7 @@ func (h Installer) Start(ctx context.Context, copied bool) error {
 			"Only in a new cluster: leeward recover --new\n", strings.Join(r.waiting, ", "))
 	}
 	err = cmp.Or(testFromOutside(ctx, cfg, status, &r), h.testNotifications(server, &r))
-	h.Result.Failed, h.Result.Waiting = r.failed, util.NotNil(r.waiting)
+	h.Result.Failed, h.Result.Waiting = h.Result.Failed || r.failed, util.NotNil(r.waiting)
 	h.Printf("%s", r.text)
 	return err
 }
@@ -274,9 +274,9 @@ func (h Installer) test(ctx context.Context, cfg *config.Config, status api.Stat
 			r.waiting = append(r.waiting, n.Name)
 		case !isAlive(status, n.Name):
 			r.add(false, "port %d of the %s (%s) does not answer: open it for UDP and TCP on both hosts",
-				cfg.Cluster.Listen.Port(), role(i), n.Addresses[0])
+				cfg.Cluster.Listen.Port(), role(i, n), n.Addresses[0])
 		case !isFirst:
-			h.testPort(ctx, &r, role(i), n, status)
+			h.testPort(ctx, &r, role(i, n), n, status)
 		}
 	}
 	if isFirst {

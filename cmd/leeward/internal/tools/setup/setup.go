@@ -1,6 +1,10 @@
 // Package setup prepares servers for failover, for leeward init and leeward join.
 //
 //	setup.go     the plan, from the arguments of init
+//	url.go       the page to check
+//	colo.go      one colo, as the user describes it
+//	locations.go where it is, and how many clients it gets
+//	network.go   all colos of the plan
 //	export.go    what the plan means for the records of a domain in use
 //	witnesses.go the outside name servers by which its hosts judge their lines
 //	texts.go     its configuration and zones
@@ -33,10 +37,12 @@ import (
 
 // Plan is a name with the servers that init prepares for it. Names are in lower-case ASCII, without the final dot.
 type Plan struct {
-	name      string       // as the user gave it
-	domain    string       // the registered domain: name, or a name above it
-	https     bool         // the name was given as an https URL
-	hosts     []host       // in the order of the failover
+	name      string // as the user gave it
+	domain    string // the registered domain: name, or a name above it
+	url       URL
+	hosts     []host // the name servers; without colos also the web servers, in the order of the failover
+	colos     network
+	shares    []float64    // of the clients, by colo
 	notify    string       // URL to notify of outages; "": none
 	export    *hoster.Zone // records from --from; nil: none
 	token     string       // for the console
@@ -75,21 +81,28 @@ func (s Plan) outsideName(h host) string { return h.name + "-leeward." + s.domai
 // voters returns the voting nodes. Of two hosts it is the standby, because edits are needed most when the primary is
 // down.
 func (s Plan) voters() []host {
-	if len(s.hosts) < 3 {
+	switch {
+	case len(s.hosts) < 3:
 		return s.hosts[len(s.hosts)-1:]
+	case len(s.colos) > 0:
+		return s.colos.hostsByProvider()[:3]
 	}
 	return s.hosts[:3]
 }
 
-// host is a web server that is also a name server.
+// host is a web server, a name server, or both.
 type host struct {
-	name   string
-	v4, v6 netip.Addr // at least one is set
-	local  netip.Addr // its address behind NAT
+	name, colo string     // of its node
+	v4, v6     netip.Addr // at least one is set
+	local      netip.Addr // its address behind NAT
 }
 
 func (h host) addresses() []netip.Addr {
 	return util.Filter([]netip.Addr{h.v4, h.v6}, netip.Addr.IsValid)
+}
+
+func (h host) node() config.ListedNode {
+	return config.ListedNode{Name: h.name, Colo: h.colo, Addresses: h.addresses(), Local: h.local}
 }
 
 // word returns the host as init takes it.
@@ -104,13 +117,12 @@ func (h host) hasV6() bool { return h.v6.IsValid() }
 // all reports whether all hosts have a property.
 func (s Plan) all(has func(host) bool) bool { return util.Count(s.hosts, has) == len(s.hosts) }
 
-// mostHosts is the number of name servers that registries accept for a domain.
-const mostHosts = 13
+// MostNameServers is the number of name servers that registries accept for a domain.
+const MostNameServers = 13
 
 // Parse parses the arguments of init. domain is the value of --domain.
 func Parse(name, domain string, hosts []string) (s Plan, err error) {
-	s.https = strings.HasPrefix(strings.ToLower(name), "https://")
-	if s.name, err = ParseDomain(name); err != nil {
+	if s.name, s.url, err = ParseSite(name); err != nil {
 		return s, err
 	}
 	if s.domain, err = domainOf(s.name, domain); err != nil {
@@ -119,27 +131,21 @@ func Parse(name, domain string, hosts []string) (s Plan, err error) {
 	if s.keepsHoster() && max(len("_steer."+s.target()), len(s.outsideName(host{name: "ns13"}))) > longestName {
 		return s, fmt.Errorf("%q is too long for one name: add --domain with the same name", util.Cut(name))
 	}
-	if len(hosts) > mostHosts {
-		return s, fmt.Errorf("a domain can have at most %d name servers: add the other web servers to the zone later",
-			mostHosts)
+
+	if slices.ContainsFunc(hosts, IsColo) {
+		s.colos, err = parseNetwork(hosts)
+		s.hosts = util.Map(s.colos, Colo.host)
+	} else {
+		s.hosts, err = parseHosts(hosts)
+	}
+	if err != nil {
+		return s, err
 	}
 
-	var seen []netip.Addr
-	for i, word := range hosts {
-		h, err := parseHost(word)
-		if err != nil {
-			return s, err
-		}
-		for _, a := range h.addresses() {
-			if slices.Contains(seen, a) {
-				return s, fmt.Errorf("%s is given twice: each server needs an address of its own", a)
-			}
-			seen = append(seen, a)
-		}
-		h.name = fmt.Sprintf("ns%d", i+1)
-		s.hosts = append(s.hosts, h)
+	isTooLong := func(h host) bool { return len(s.outsideName(h)) > longestName }
+	if len(s.colos) > 0 && slices.ContainsFunc(s.hosts, isTooLong) {
+		return s, fmt.Errorf("the names of the colos are too long for name servers in %s", util.Cut(s.domain))
 	}
-
 	if !s.all(host.hasV4) && !s.all(host.hasV6) {
 		return s, errors.New("a server with only IPv4 and one with only IPv6 cannot replace each other. " +
 			"Join the addresses of one server with a comma, as in 192.0.2.10,2001:db8::10")
@@ -147,10 +153,40 @@ func Parse(name, domain string, hosts []string) (s Plan, err error) {
 	return s, nil
 }
 
-// Complete adds new secrets, the URL to notify, and the file that the DNS hoster has exported. Both may be "".
+// parseHosts parses servers that are also name servers.
+func parseHosts(words []string) (hosts []host, err error) {
+	if len(words) > MostNameServers {
+		return nil, fmt.Errorf("a domain can have at most %d name servers: add the other web servers to the zone later",
+			MostNameServers)
+	}
+
+	var seen []netip.Addr
+	for i, word := range words {
+		h, err := parseHost(word)
+		if err != nil {
+			return nil, err
+		}
+		if twice := among(seen, h.addresses()...); len(twice) > 0 {
+			return nil, errGivenTwice(twice[0])
+		}
+		h.name = fmt.Sprintf("ns%d", i+1)
+		hosts, seen = append(hosts, h), append(seen, h.addresses()...)
+	}
+	return hosts, nil
+}
+
+func errGivenTwice(a netip.Addr) error {
+	return fmt.Errorf("%s is given twice: each server needs an address of its own", a)
+}
+
+// Complete adds new secrets, the locations of the colos, the URL to notify, and the file that the DNS hoster has
+// exported. The last two may be "".
 func (s *Plan) Complete(notify, export string) (err error) {
 	if err := config.CheckReceiver(notify); notify != "" && err != nil {
 		return fmt.Errorf("--notify %w", err)
+	}
+	if s.shares, err = s.colos.locate(); err != nil {
+		return err
 	}
 
 	notify = strings.Replace(notify, "https://ntfy.sh/", "ntfy://ntfy.sh/", 1) // the address that its app shows
@@ -254,7 +290,7 @@ func parseHost(word string) (h host, err error) {
 // ParseServer parses the addresses of one server, as init takes them. The result has no name.
 func ParseServer(word string) (config.ListedNode, error) {
 	h, err := parseHost(word)
-	return config.ListedNode{Addresses: h.addresses(), Local: h.local}, err
+	return h.node(), err
 }
 
 // isInternal reports whether the Internet cannot reach an address. 100.64.0.0/10 is for the NAT of providers.
@@ -262,8 +298,11 @@ func isInternal(a netip.Addr) bool {
 	return a.IsPrivate() || a.IsLoopback() || netip.MustParsePrefix("100.64.0.0/10").Contains(a)
 }
 
-// nameServers returns the hosts, and a single host under two names, because registrars ask for two.
+// nameServers returns the hosts for the NS records. A single host gets two names, because registrars ask for two.
 func (s Plan) nameServers() []host {
+	if len(s.hosts) > MostNameServers {
+		return s.colos.hostsByProvider()[:MostNameServers]
+	}
 	if len(s.hosts) > 1 {
 		return s.hosts
 	}
@@ -272,10 +311,22 @@ func (s Plan) nameServers() []host {
 	return []host{s.hosts[0], second}
 }
 
-// addresses returns the addresses of all hosts, IPv4 first.
-func (s Plan) addresses() (list []netip.Addr) {
-	for _, h := range s.hosts {
-		list = append(list, h.addresses()...)
+// addresses returns the addresses of all web servers, IPv4 first.
+func (s Plan) addresses() []netip.Addr {
+	if len(s.colos) > 0 {
+		return addressesByFamily(s.colos.servers())
+	}
+	return addressesByFamily(s.hosts)
+}
+
+// allAddresses is like addresses, with those of the name servers.
+func (s Plan) allAddresses() []netip.Addr {
+	return addressesByFamily(slices.Concat(s.hosts, s.colos.servers()))
+}
+
+func addressesByFamily(hosts []host) (list []netip.Addr) {
+	for _, h := range hosts {
+		list = util.AppendNew(list, h.addresses()...)
 	}
 	slices.SortStableFunc(list, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
 	return list
@@ -289,10 +340,13 @@ func (s Plan) Warnings() (list []string) {
 			"Or keep the hoster: leeward init www.%[1]s", s.name))
 	}
 
-	if internal := util.Filter(s.addresses(), isInternal); len(internal) > 0 {
+	if internal := util.Filter(s.allAddresses(), isInternal); len(internal) > 0 {
 		list = append(list,
 			fmt.Sprintf("%s is a private address, which the Internet cannot reach and registrars refuse. "+
 				"For a server behind NAT, give both addresses: PUBLIC,%[1]s", internal[0]))
+	}
+	if len(s.colos) > 0 {
+		return append(list, s.colos.familyWarnings()...)
 	}
 	if len(s.hosts) == 1 {
 		list = append(list,

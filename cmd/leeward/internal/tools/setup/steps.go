@@ -24,12 +24,21 @@ func (s Plan) Write(h change.Host, dir string) error {
 	h.Result.Token = s.token
 
 	s.printCopy(out, dir, h.Addresses)
-	fmt.Fprintf(out, "2. %s\n3. On each server, in any order, run as root: leeward join --copied\n", firewall)
+	fmt.Fprintf(out, "2. %s\n3. On each of them, in any order, run as root: leeward join --copied\n", firewall)
 	if len(s.hosts) > 1 {
 		fmt.Fprintf(out, "   A server is up if it answers %s with a page.\n", s.checkURL())
 	}
 	_, err := fmt.Fprint(out, s.delegation(4))
 	return err
+}
+
+// joiningHosts says on which hosts the user runs leeward join.
+func (s Plan) joiningHosts() string {
+	if len(s.colos) == 0 {
+		return "each standby"
+	}
+	others := util.Map(s.hosts[1:], func(h host) string { return h.addresses()[0].String() })
+	return "each other name server (" + strings.Join(others, ", ") + ")"
 }
 
 // delegation returns the steps that lead clients to the servers, numbered from n.
@@ -75,6 +84,15 @@ func (s Plan) printChanges(out io.Writer) {
 
 func (s Plan) printNotes(out io.Writer) {
 	s.printChanges(out)
+	if len(s.colos) > 0 {
+		fmt.Fprint(out, Describe(s.colos, s.shares))
+	}
+	for _, limit := range s.colos.limits() {
+		fmt.Fprintln(out, limit)
+	}
+	if len(s.hosts) > MostNameServers {
+		fmt.Fprintf(out, "A domain can have %d name servers. The other nodes only probe.\n", MostNameServers)
+	}
 	if len(s.hosts) > 1 {
 		fmt.Fprint(out, s.witnessNote())
 	}
@@ -91,7 +109,7 @@ func (s Plan) printCopy(out io.Writer, dir string, own []netip.Addr) {
 		if i == 0 {
 			copied = append(util.Filter(s.primaryFiles(true), func(f file) bool { return !f.isZone() }), file{Name: "zones"})
 		}
-		files := strings.Join(util.Map(copied, func(f file) string { return shellWord(filepath.Join(dir, f.Name)) }), " ")
+		files := strings.Join(util.Map(copied, func(f file) string { return ShellWord(filepath.Join(dir, f.Name)) }), " ")
 
 		switch here := len(among(own, h.v4, h.v6, h.local)) > 0; {
 		case here && IsConfigDirectory(dir):
@@ -100,7 +118,7 @@ func (s Plan) printCopy(out io.Writer, dir string, own []netip.Addr) {
 			fmt.Fprintf(out, "     cp -pr %s /etc/leeward/\n", files)
 		default:
 			fmt.Fprintf(out, "     scp -pr %s %s\n",
-				files, shellWord("root@"+Bracketed(h.addresses()[0])+":/etc/leeward/"))
+				files, ShellWord("root@"+Bracketed(h.addresses()[0])+":/etc/leeward/"))
 		}
 	}
 }
@@ -133,7 +151,7 @@ To go back, or if the hoster refuses the change, see docs/start/one-name.md.
 func (s Plan) printRegistrar(table io.Writer, n int) {
 	old := "OLD-SERVER"
 	if s.export != nil && len(s.export.Servers) > 0 {
-		old = shellWord(s.export.Servers[0])
+		old = ShellWord(s.export.Servers[0])
 	}
 	fmt.Fprintf(table, `%d. Test the servers. If the domain is in use, compare, and add what is missing:
      leeward check --delegation %s --undelegated
@@ -153,8 +171,8 @@ func (s Plan) printRegistrar(table io.Writer, n int) {
 	fmt.Fprintln(table, "Keep the old hoster for two days. To go back, see docs/start/two-servers.md.")
 }
 
-// shellWord quotes a word for a shell, if necessary.
-func shellWord(word string) string {
+// ShellWord quotes a word for a shell, if necessary.
+func ShellWord(word string) string {
 	special := func(r rune) bool { return r < 0x80 && !isLetterOrDigit(r) && !strings.ContainsRune("-_./:@", r) }
 	if !strings.ContainsFunc(word, special) {
 		return word

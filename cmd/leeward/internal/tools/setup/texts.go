@@ -57,14 +57,10 @@ cluster:
 	b.WriteString("  # Each host finds its entry by its own address. To change them: leeward node\n")
 	b.WriteString("  nodes:\n")
 	for _, h := range s.hosts {
-		quoted := util.Map(h.addresses(), func(a netip.Addr) string { return `"` + a.String() + `"` })
-		fmt.Fprintf(&b, "    - {name: %s, addresses: [%s]", h.name, strings.Join(quoted, ", "))
-		if h.local.IsValid() {
-			fmt.Fprintf(&b, `, local: "%s"`, h.local)
-		}
-		b.WriteString("}\n")
+		b.WriteString("    - " + NodeEntry(h.node()) + "\n")
 	}
 
+	b.WriteString(s.colos.keys(s.url.portInUse()))
 	b.WriteString(s.witnessKeys())
 	if s.notify != "" {
 		fmt.Fprintf(&b, "\nincidents:\n  webhooks:\n    - %s\n", s.webhook())
@@ -167,12 +163,19 @@ func (s Plan) writeSite(z *zoneText, owner string) {
 		return
 	}
 
-	z.WriteString("\n; Clients get the first server in order= that answers the check with status 200 to 399.\n")
-	if !s.https {
+	check := s.checkURL() + CheckSettings
+	choice := "the first server in order= that answers"
+	policy := Policy(check, strings.Join(util.Map(s.hosts, host.server), ","))
+	if len(s.colos) > 0 {
+		choice = "the nearest colo, and there the servers that answer"
+		policy = "v=steer1; check=" + check + "; policy=nearest"
+	}
+
+	z.WriteString("\n; Clients get " + choice + " the check with status 200 to 399.\n")
+	if !s.url.isHTTPS() {
 		z.WriteString("; When all servers have a certificate, change http to https: this notices more faults.\n")
 	}
-	order := strings.Join(util.Map(s.hosts, host.server), ",")
-	z.record("_steer."+owner, "", "TXT", edit.QuoteTXT(Policy(s.checkURL()+CheckSettings, order)))
+	z.record("_steer."+owner, "", "TXT", edit.QuoteTXT(policy))
 }
 
 // CheckSettings follow the URL of a site's check. docs/guides/checks.md has the reasons.
@@ -200,14 +203,10 @@ func (s Plan) steeredName() string {
 }
 
 func (s Plan) checkURL() string {
-	scheme := "http://"
-	if s.https {
-		scheme = "https://"
-	}
 	if s.keepsHoster() {
-		return scheme + s.name + "/"
+		return s.url.At(s.name)
 	}
-	return scheme + "www." + s.name + "/"
+	return s.url.At("www." + s.name)
 }
 
 // server returns the entry of a host in order=.

@@ -39,7 +39,7 @@ func (s *Plan) FindWitnesses(ctx context.Context, resolvers []netip.AddrPort) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	for _, resolver := range resolvers {
-		s.witnesses = witnessSearch{s.addresses(), resolver, exchange}.above(ctx, s.origin())
+		s.witnesses = witnessSearch{s.allAddresses(), resolver, exchange}.above(ctx, s.origin())
 		if len(s.witnesses) > 0 {
 			return
 		}
@@ -74,7 +74,8 @@ func (s witnessSearch) above(ctx context.Context, origin string) (chosen []witne
 	for name := origin; name != "" && slices.ContainsFunc(s.servers, lacksWitness); {
 		_, name, _ = strings.Cut(name, ".")
 		addrs, err := s.nameServers(ctx, name+".")
-		if err != nil {
+		isTopLevel := !strings.Contains(name, ".") // systemd-resolved asks only the local link for such a name
+		if err != nil && !isTopLevel {
 			break
 		}
 
@@ -118,7 +119,7 @@ func (s witnessSearch) nameServers(ctx context.Context, zone string) ([]netip.Ad
 	slices.Sort(hosts)
 
 	lookUp := func(host string) []netip.Addr { return s.lookUp(ctx, host) }
-	addrs := slices.Concat(concurrently(hosts[:min(len(hosts), mostHosts)], lookUp)...)
+	addrs := slices.Concat(concurrently(hosts[:min(len(hosts), MostNameServers)], lookUp)...)
 	slices.SortFunc(addrs, netip.Addr.Compare)
 	return slices.Compact(addrs), nil
 }
@@ -235,6 +236,9 @@ func (s Plan) witnessNote() string {
 		entry := w.addr.String()
 		if w.untested {
 			entry += " (untested)"
+		}
+		if w.zone == "." {
+			w.zone = "the root"
 		}
 		names, list = util.AppendNew(names, w.zone), append(list, entry)
 	}

@@ -1,0 +1,198 @@
+package manage
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// growth adds a colo, or servers to one.
+type growth struct {
+	givenColo
+	added    []netip.Addr // of web servers
+	byUplink map[steering.UplinkIndex][]netip.Addr
+	node     server // without a name: none
+
+	sites   coloSites // that get the servers
+	leftOut []string  // the other names, each with the reason
+}
+
+func addToColo(ctx context.Context, h change.Host, word string) error {
+	n, err := open(h)
+	if err != nil {
+		return err
+	}
+	g, err := planGrowth(n, word)
+	if err != nil {
+		return err
+	}
+
+	lacksOne := func(s coloSite) bool { return !isSubset(s.usable(g.added), s.addresses) }
+	if lacking := coloSites(util.Filter(g.sites, lacksOne)); len(lacking) > 0 {
+		if err := lacking.test(ctx, n, g.added); err != nil {
+			return err
+		}
+	}
+
+	job := job{node: n, again: "leeward node add " + setup.ShellWord(word), review: g.review}
+	job.drains = n.arrivalsOf(g.added)
+	if err := job.run(ctx, g.editConfig, g.recordChanges()); err != nil {
+		return err
+	}
+	return job.stepsOfGrowth(g)
+}
+
+func planGrowth(n *node, word string) (g growth, err error) {
+	if len(n.cfg.Colos) == 0 {
+		return g, change.Refuse("nothing was changed: this cluster has no colos. For a further name server, give " +
+			"only its address. To describe your servers as colos, see docs/guides/uplinks.md")
+	}
+	if g.givenColo, err = parseColo(n, word); err != nil {
+		return g, err
+	}
+	if !g.isNew && (g.hasOtherProviders() || g.hasOtherLocation()) {
+		return g, change.Refuse("nothing was changed: colo %s exists, with another provider or location. Leave these "+
+			"out, or choose another name. To change them: leeward node replace %[1]s provider=NAME,location=CITY",
+			g.Name)
+	}
+
+	if len(g.Addresses()) > 0 {
+		g.chooseSites()
+		if len(g.sites.usable(g.Addresses())) == 0 {
+			return g, change.Refuse("nothing was changed: no site would get these servers. Edit the files by hand: "+
+				"docs/guides/uplinks.md%s", strings.TrimRight(listOf(g.leftOut), " \n"))
+		}
+		g.added = g.serversFor(g.sites)
+	}
+
+	if err := g.place(); err != nil {
+		return g, err
+	}
+	return g, g.chooseNode()
+}
+
+// chooseSites decides which names get the servers. The first row that fits applies:
+//
+//	the name                                             gets them
+//	has a policy that lists addresses                    no
+//	has a policy that would not use the colo             no
+//	has the usual servers of the colo, if it has some    yes
+//	has the usual servers of all colos                   yes
+//	any other                                            no
+func (g *growth) chooseSites() {
+	usual := without(g.n.coloSites.usual().addresses, g.Addresses())
+	if beside := g.n.inColo(g.Name, usual); len(beside) > 0 {
+		usual = beside
+	}
+
+	for _, s := range g.n.coloSites {
+		switch needed := s.usable(usual); {
+		case s.policy.listsAddresses() || !s.policy.uses(g.Name):
+			g.leftOut = append(g.leftOut, bare(s.name)+": its policy lists its targets")
+		case len(needed) > 0 && isSubset(needed, s.addresses):
+			g.sites = append(g.sites, s)
+		default:
+			g.leftOut = append(g.leftOut, bare(s.name)+": it has other servers than most sites")
+		}
+	}
+}
+
+// place finds the location of a new colo, or the uplinks of new servers.
+func (g *growth) place() error {
+	if g.isNew && g.Location == nil {
+		colos := []setup.Colo{g.Colo}
+		if _, err := setup.Locate(colos); err != nil {
+			return change.Refuse("nothing was changed: %s would be a new colo beside %s, but %w", g.Name,
+				util.Series(g.n.coloNames(), "and"), err)
+		}
+		g.Colo = colos[0]
+	}
+	if g.isNew {
+		return nil
+	}
+
+	g.byUplink = map[steering.UplinkIndex][]netip.Addr{}
+	for _, a := range g.added {
+		u, err := g.uplinkFor(a)
+		if err != nil {
+			return err
+		}
+		g.byUplink[u] = append(g.byUplink[u], a)
+	}
+	return nil
+}
+
+// chooseNode decides on the name server. A new colo gets one, and another colo only with ns=. One that is listed
+// already counts, so that a repeated command finishes the job.
+func (g *growth) chooseNode() error {
+	if !g.NamesNode() && len(g.Addresses()) == 0 {
+		return nil
+	}
+
+	wanted := g.Node()
+	listed, isListed := g.n.entryOf(wanted)
+	switch {
+	case isListed && listed.Colo != "" && listed.Colo != g.Name:
+		return change.Refuse("nothing was changed: %s is the node %s of colo %s", wordOf(wanted), listed.Name,
+			listed.Colo)
+	case isListed:
+		g.node = listed
+	case g.isNew && g.n.isFreeName(wanted.Name):
+		g.node = wanted
+	case g.isNew || g.NamesNode():
+		g.node = wanted
+		g.node.Name = g.n.freeName()
+	}
+	return nil
+}
+
+func (g growth) editConfig(y *edit.YAML) {
+	e := coloEditor{y, g.n.cfg}
+	if g.isNew {
+		e.addColo(g.Colo, g.added)
+	}
+	for u, added := range g.byUplink {
+		e.setServers(u, serverChange{added: added})
+	}
+
+	switch {
+	case g.node.Name == "":
+	case !slices.Contains(g.n.otherThan(), g.node.Name):
+		g.n.addEntry(y, g.node)
+	case g.node.Colo == "":
+		y.Set(g.n.entryPath(g.node.Name)+".colo", edit.Scalar(g.Name))
+	}
+}
+
+// addsNameServer reports whether there is a node, and the NS records have it already or have room for it.
+func (g growth) addsNameServer() bool {
+	isFull := func(z *change.Zone) bool {
+		_, hasNodes := g.n.nameServerLike(z, g.node.Name)
+		return hasNodes && len(nameServers(z))-len(g.n.nameServersOf(z, g.node.Name)) >= setup.MostNameServers
+	}
+	return g.node.Name != "" && !slices.ContainsFunc(g.n.zones, isFull)
+}
+
+func (g growth) recordChanges() recordChanges {
+	byZone := map[*change.Zone][]edit.Change{}
+	for _, s := range g.sites {
+		for _, r := range missingAddresses(s.records, s.name, s.usable(g.added)) {
+			byZone[s.zone] = append(byZone[s.zone], edit.Change{To: r})
+		}
+	}
+
+	addsNameServer := g.addsNameServer()
+	return func(z *change.Zone) ([]edit.Change, error) {
+		if !addsNameServer {
+			return byZone[z], nil
+		}
+		return slices.Concat(byZone[z], g.n.nameServerChanges(z, g.node)), nil
+	}
+}

@@ -1,0 +1,138 @@
+package manage
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// coloEditor edits the key colos. It finds entries by their position in cfg, so removals must come last.
+type coloEditor struct {
+	*edit.YAML
+	cfg *config.Config
+}
+
+func (e coloEditor) coloPath(name string) string {
+	c, _ := e.cfg.Network.Colo(name)
+	return fmt.Sprintf("colos.%d", c)
+}
+
+// uplinkPath returns the mapping with the keys of an uplink. In the short form, that is its colo.
+func (e coloEditor) uplinkPath(u steering.UplinkIndex) (path string, isShort bool) {
+	name := e.cfg.Network.ColoName(u)
+	path = fmt.Sprintf("%s.uplinks.%d", e.coloPath(name), slices.Index(uplinksIn(e.cfg.Network, name), u))
+	if !e.Has(path) {
+		return e.coloPath(name), true
+	}
+	return path, false
+}
+
+func uplinksIn(network *steering.Network, colo string) (list []steering.UplinkIndex) {
+	for u := range steering.UplinkIndex(len(network.Uplinks())) {
+		if network.ColoName(u) == colo {
+			list = append(list, u)
+		}
+	}
+	return list
+}
+
+// addColo adds a colo, which is probed if the others are.
+func (e coloEditor) addColo(c setup.Colo, addresses []netip.Addr) {
+	hasCheck := e.Has("check.type") || e.Has("check.port")
+	e.Append("colos", c.Entry(addresses, hasCheck || len(e.cfg.Network.Targets()) == 0))
+}
+
+// serverChange is what happens to the servers of one uplink.
+type serverChange struct{ gone, added, staying []netip.Addr }
+
+// setServers edits an uplink. Prefixes of more than one address stay.
+func (e coloEditor) setServers(u steering.UplinkIndex, c serverChange) {
+	path, isShort := e.uplinkPath(u)
+	probed := e.cfg.Network.Uplinks()[u].Probe
+	outside := util.Filter(c.added, func(a netip.Addr) bool { return e.cfg.Network.UplinkOf(a) != u })
+
+	// Each family that was probed keeps an address to probe.
+	probes := without(probed, c.gone)
+	for _, a := range slices.Concat(c.added, c.staying) {
+		if slices.ContainsFunc(probed, sameFamily(a)) && !slices.ContainsFunc(probes, sameFamily(a)) {
+			probes = append(probes, a)
+		}
+	}
+
+	if isShort {
+		e.editAddresses(path+".addresses", c.gone, util.Unique(outside, without(probes, probed)))
+		return
+	}
+	e.editAddresses(path+".prefixes", c.gone, outside)
+	e.editAddresses(path+".probe", c.gone, without(probes, probed))
+}
+
+// editAddresses edits a list of addresses or prefixes. It removes the key of one that would be empty.
+func (e coloEditor) editAddresses(path string, gone, added []netip.Addr) {
+	stays := func(text string) bool {
+		a, _ := netip.ParseAddr(text) // a prefix gives none
+		if p, err := netip.ParsePrefix(text); err == nil && p.IsSingleIP() {
+			a = p.Addr()
+		}
+		return !slices.Contains(gone, a)
+	}
+
+	wanted := util.Unique(util.Filter(e.List(path), stays), util.Map(added, netip.Addr.String))
+	if len(wanted) > 0 {
+		e.SetList(path, wanted)
+	} else if len(e.List(path)) > 0 {
+		e.Remove(path)
+	}
+}
+
+func without(all, some []netip.Addr) []netip.Addr {
+	return util.Filter(all, func(a netip.Addr) bool { return !slices.Contains(some, a) })
+}
+
+// describe writes the location and the providers that the user has given. Providers need a colo with one uplink.
+func (e coloEditor) describe(c setup.Colo) {
+	at, _ := e.cfg.Network.Colo(c.Name)
+	if c.Location != nil && *c.Location != e.cfg.Colos[at].Location {
+		e.Set(e.coloPath(c.Name)+".location.lat", fmt.Sprint(c.Location.Lat))
+		e.Set(e.coloPath(c.Name)+".location.lon", fmt.Sprint(c.Location.Lon))
+	}
+
+	if uplinks := uplinksIn(e.cfg.Network, c.Name); len(c.Providers) > 0 && len(uplinks) == 1 {
+		path, _ := e.uplinkPath(uplinks[0])
+		e.SetList(path+".upstreams", c.Providers)
+		e.freeWitnesses(c.Name, c.Providers)
+	}
+}
+
+// removeColo removes a colo. Its nodes are then outside all colos.
+func (e coloEditor) removeColo(name string) {
+	for i := range e.cfg.Cluster.Nodes {
+		if path := fmt.Sprintf("cluster.nodes.%d.colo", i); strings.Join(e.List(path), "") == name {
+			e.Remove(path)
+		}
+	}
+	e.freeWitnesses(name, nil)
+	e.Remove(e.coloPath(name))
+}
+
+// freeWitnesses removes the upstream of each witness that would name an unknown one, once a colo has other upstreams.
+func (e coloEditor) freeWitnesses(colo string, upstreams []string) {
+	for u, uplink := range e.cfg.Network.Uplinks() {
+		if e.cfg.Network.ColoName(steering.UplinkIndex(u)) != colo {
+			upstreams = util.Unique(upstreams, uplink.Upstreams)
+		}
+	}
+
+	for i, w := range e.cfg.Steering.Witnesses {
+		if !slices.Contains(upstreams, w.Upstream) {
+			e.Remove(fmt.Sprintf("steering.witnesses.%d.upstream", i))
+		}
+	}
+}

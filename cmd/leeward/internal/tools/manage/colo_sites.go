@@ -1,0 +1,175 @@
+package manage
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/edit"
+	"leeward/cmd/leeward/internal/tools/page"
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// coloSite is a name that is steered among the addresses of colos. Its policy may be one above the name, or "".
+type coloSite struct {
+	siteState
+	name    string
+	records []edit.Record // with its addresses
+}
+
+// coloSites is a list of such names.
+type coloSites []coloSite
+
+// findColoSites returns the names that have addresses in several uplinks, or in one and a policy of their own. It leaves
+// out name servers, and the names that sources write.
+func findColoSites(network *steering.Network, zones []*change.Zone) (sites coloSites) {
+	isLeftOut := map[string]bool{}
+	for _, z := range zones {
+		for _, r := range z.Records {
+			if name, isOfSource := strings.CutPrefix(r.Name, "_source."); isOfSource {
+				isLeftOut[name] = true
+			} else if r.Type == dns.TypeNS {
+				isLeftOut[r.Data] = true
+			}
+		}
+	}
+
+	for _, z := range zones {
+		var names []string
+		byName, policies := map[string][]edit.Record{}, map[string]policy{}
+		for _, r := range z.Records {
+			if isPolicy(r) {
+				policies[strings.TrimPrefix(r.Name, policyLabel)] = policy(r.Data)
+			} else if isAddress(r) && !isLeftOut[r.Name] {
+				names, byName[r.Name] = append(names, r.Name), append(byName[r.Name], r)
+			}
+		}
+
+		for _, name := range distinct(names) {
+			state := siteState{z, addressesOf(byName[name]), nearestPolicy(policies, name)}
+			uplinks := len(uplinksOf(network, state.addresses))
+			hasChoice := uplinks > 1 || (uplinks == 1 && policies[name] != "")
+			if hasChoice && !state.policy.isNone() {
+				sites = append(sites, coloSite{state, name, byName[name]})
+			}
+		}
+	}
+	return sites
+}
+
+// uplinksOf returns the uplinks that have some of the addresses.
+func uplinksOf(network *steering.Network, addresses []netip.Addr) []steering.UplinkIndex {
+	all := util.Unique(util.Map(addresses, network.UplinkOf))
+	return util.Filter(all, func(u steering.UplinkIndex) bool { return u != steering.NoUplink })
+}
+
+func (s coloSite) has(a netip.Addr) bool { return slices.Contains(s.addresses, a) }
+
+// usable returns those of some addresses whose family the site has.
+func (s coloSite) usable(addresses []netip.Addr) []netip.Addr {
+	return util.Filter(addresses, func(a netip.Addr) bool { return slices.ContainsFunc(s.addresses, sameFamily(a)) })
+}
+
+// key is equal for sites that have the same servers.
+func (s coloSite) key() string {
+	return fmt.Sprint(slices.SortedFunc(slices.Values(s.addresses), netip.Addr.Compare))
+}
+
+// with returns the sites that have one of some addresses.
+func (sites coloSites) with(addresses ...netip.Addr) coloSites {
+	return util.Filter(sites, func(s coloSite) bool { return slices.ContainsFunc(addresses, s.has) })
+}
+
+// addresses returns the addresses of all sites, sorted.
+func (sites coloSites) addresses() (list []netip.Addr) {
+	for _, s := range sites {
+		list = append(list, s.addresses...)
+	}
+	slices.SortFunc(list, netip.Addr.Compare)
+	return slices.Compact(list)
+}
+
+// usable returns those of some addresses that any site can use.
+func (sites coloSites) usable(addresses []netip.Addr) []netip.Addr {
+	return coloSite{siteState: siteState{addresses: sites.addresses()}}.usable(addresses)
+}
+
+// usual returns a site with the servers that most web sites have, and with the policy that most of those have. Its zone
+// is nil if there are no sites.
+func (sites coloSites) usual() (best coloSite) {
+	isWeb := func(s coloSite) bool { return isWWW(s.name) || isWebURL(s.policy.get("check")) }
+	uses, isOfWeb := map[string]int{}, map[string]bool{}
+	for _, s := range sites {
+		uses[s.key()]++
+		uses[s.key()+s.policy.choice()+";"]++
+		isOfWeb[s.key()] = isOfWeb[s.key()] || isWeb(s)
+	}
+
+	var bestRank []int
+	for _, s := range sites {
+		key := s.key()
+		rank := []int{oneIf(isOfWeb[key]), uses[key], uses[key+s.policy.choice()+";"], oneIf(isWWW(s.name))}
+		if slices.Compare(rank, bestRank) > 0 {
+			best, bestRank = s, rank
+		}
+	}
+	return best
+}
+
+func isWWW(name string) bool { return strings.HasPrefix(name, "www.") }
+
+func isWebURL(check string) bool {
+	return strings.HasPrefix(check, "http://") || strings.HasPrefix(check, "https://")
+}
+
+// test returns an error unless new servers pass the check of the uplinks, and have the sites. A site that is down
+// everywhere is left out.
+func (sites coloSites) test(ctx context.Context, n *node, added []netip.Addr) error {
+	var trials []trial
+	if len(n.cfg.Network.Targets()) > 0 {
+		trials = util.Map(added, func(a netip.Addr) trial { return trial{steering.UplinkCheck, a} })
+	}
+
+	isSkipped := n.checksThatAreDown()
+	var withPages coloSites
+	for _, s := range sites {
+		check := s.check(site{steered: s.name})
+		if check == "" || isSkipped[steering.ShortCheck(s.checkName(check))] {
+			continue
+		}
+		isSkipped[steering.ShortCheck(s.checkName(check))] = true // other names may have the same
+		trials = append(trials, s.trialsAt(site{steered: s.name}, s.usable(added))...)
+		if isWebURL(check) && len(withPages) < mostListed {
+			withPages = append(withPages, s)
+		}
+	}
+
+	if !n.try(ctx, trials) {
+		return change.Refuse("nothing was changed, because visitors would get a server that fails. " +
+			"Set up the sites there, let this host through its firewall, and repeat the command")
+	}
+	return util.InParallel(withPages, func(s coloSite) error { return s.comparePages(ctx, n, added) })
+}
+
+// comparePages refuses a new server that passes the check only with its default page.
+func (s coloSite) comparePages(ctx context.Context, n *node, added []netip.Addr) error {
+	working := util.Filter(s.addresses, n.getsClients)
+	if len(working) == 0 || len(s.usable(added)) == 0 {
+		return nil
+	}
+
+	url := s.check(site{steered: s.name})
+	known := page.Get(ctx, url, n.reachable(working[0]))
+	for _, a := range s.usable(added) {
+		if page.Compare(ctx, known, page.Get(ctx, url, n.reachable(a))) == page.StandbyLacksSite {
+			return errLacksSite("server", a, url)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+package manage
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/edits/clientmap"
+	"leeward/cmd/leeward/internal/tools/change"
+	"leeward/cmd/leeward/internal/tools/setup"
+	"leeward/internal/util"
+	"leeward/steering"
+)
+
+// givenColo is a colo that the user describes to a running node. Its names are spelled as in the configuration.
+type givenColo struct {
+	setup.Colo
+	n     *node
+	isNew bool
+}
+
+func parseColo(n *node, word string) (c givenColo, err error) {
+	c.n = n
+	if c.Colo, err = setup.ParseColo(word); err != nil {
+		return c, change.Refuse("%w", err)
+	}
+	for i, provider := range c.Providers {
+		c.Providers[i], _ = asListed(provider, n.cfg.Network.Upstreams())
+	}
+
+	name, isKnown := asListed(c.Name, n.coloNames())
+	c.Name, c.isNew = name, !isKnown
+	if c.isNew {
+		if c.Colo, err = c.AsNew(); err != nil {
+			return c, change.Refuse("%w", err)
+		}
+	}
+
+	for _, a := range c.Addresses() {
+		if other := n.coloOf(a); other != "" && other != c.Name {
+			return c, change.Refuse("nothing was changed: %s belongs to colo %s, and not to %s", a, other, c.Name)
+		}
+	}
+	return c, nil
+}
+
+// asListed returns a name in the letter case that it has in a list, and whether it is there.
+func asListed(name string, list []string) (string, bool) {
+	at := slices.IndexFunc(list, func(other string) bool { return strings.EqualFold(other, name) })
+	if at < 0 || slices.Contains(list, name) {
+		return name, at >= 0
+	}
+	return list[at], true
+}
+
+// uplinkFor returns the uplink of an existing colo that gets an address: the one that has its prefix, the only one, or
+// that of the provider.
+func (c givenColo) uplinkFor(a netip.Addr) (steering.UplinkIndex, error) {
+	network := c.n.cfg.Network
+	if u := network.UplinkOf(a); u != steering.NoUplink {
+		return u, nil
+	}
+
+	uplinks := uplinksIn(network, c.Name)
+	for _, u := range uplinks {
+		if len(uplinks) == 1 || c.hasProvidersOf(u) {
+			return u, nil
+		}
+	}
+
+	choices := util.Map(uplinks, func(u steering.UplinkIndex) string {
+		return ",provider=" + network.Uplinks()[u].Name()
+	})
+	return 0, change.Refuse("nothing was changed: colo %s has several uplinks, and none has a prefix with %s. Add %s",
+		c.Name, a, util.Series(choices, "or"))
+}
+
+func (c givenColo) hasProvidersOf(u steering.UplinkIndex) bool {
+	sorted := func(names []string) []string { return slices.Sorted(slices.Values(names)) }
+	return slices.Equal(sorted(c.Providers), sorted(c.n.cfg.Network.UpstreamsOf(u)))
+}
+
+// hasOtherProviders reports whether the user has given providers that no uplink of the colo has.
+func (c givenColo) hasOtherProviders() bool {
+	return len(c.Providers) > 0 && !slices.ContainsFunc(uplinksIn(c.n.cfg.Network, c.Name), c.hasProvidersOf)
+}
+
+// hasOtherLocation reports whether the user has given a location that the colo does not have.
+func (c givenColo) hasOtherLocation() bool {
+	at, isKnown := c.n.cfg.Network.Colo(c.Name)
+	return c.Location != nil && (!isKnown || *c.Location != c.n.cfg.Colos[at].Location)
+}
+
+// serversFor returns the addresses that some sites can use, and names the others.
+func (c givenColo) serversFor(sites coloSites) []netip.Addr {
+	usable := sites.usable(c.Addresses())
+	for _, a := range without(c.Addresses(), usable) {
+		c.n.Printf("warning: no site has an address of the same family as %s, so it gets no visitors\n", a)
+	}
+	return usable
+}
+
+// review names new providers. If the colo has a new location, it prints the shares of all colos.
+func (c givenColo) review(next *config.Config) error {
+	for _, provider := range c.Providers {
+		if known := c.n.cfg.Network.Upstreams(); !slices.Contains(known, provider) {
+			c.n.Printf("%s is a new provider. The others are %s.\n", provider, util.Series(known, "and"))
+		}
+	}
+	if !c.hasOtherLocation() {
+		return nil
+	}
+
+	clients, err := clientmap.New(next, clientmap.Options{})
+	if err != nil {
+		return err
+	}
+	regions, _ := clients.Regions()
+	locations, _ := regions.Colos()
+
+	var colos []setup.Colo
+	for i, colo := range next.Colos {
+		if colo.Name == c.Name {
+			colos = append(colos, c.Colo)
+		} else {
+			colos = append(colos, setup.Colo{Name: colo.Name, Location: &locations[i]})
+		}
+	}
+	c.n.Printf("%s", setup.Describe(colos, regions.NearestShares()))
+	return nil
+}
