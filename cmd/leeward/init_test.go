@@ -52,6 +52,10 @@ func TestInitResults(t *testing.T) {
 		{args: "a.org 192.0.2.1+[2001:db8::1] 192.0.2.2+2001:db8::2", zone: "a.org", has: "192.0.2.2+[2001:db8::2]"},
 		{args: "a.org 10.0.0.5,192.0.2.1 192.0.2.2,100.64.0.5", zone: "a.org", lacks: "0.0.5"},
 		{args: "a.org 10.0.0.5 192.0.2.2", zone: "a.org", warns: "10.0.0.5 is a private address"},
+		{args: "https://a.org:8443/Up;x?y=1#z 192.0.2.1 192.0.2.2", zone: "a.org",
+			has: "check=https://www.a.org:8443/Up%3Bx?y=1; "},
+		{args: "a.org a=192.0.2.1,ns=192.0.2.53,location=Paris b=192.0.2.2,location=Tokyo", zone: "a.org",
+			has: "policy=nearest", lacks: "10 IN A     192.0.2.53"},
 		{args: "a.org" + most, zone: "a.org", has: "ns13"},
 	} {
 		t.Run(row.args[:min(len(row.args), 40)], func(t *testing.T) {
@@ -151,7 +155,9 @@ func TestInitRefuses(t *testing.T) {
 	for args, want := range map[string]string{
 		"192.0.2.1 192.0.2.2":                      "the domain comes first",
 		"www.a.org 192.0.2.1 --domain w.a.org":     "--domain must be www.a.org or a domain above it",
-		"https://example.com/shop 192.0.2.1":       "is not a domain",
+		"https://example.com:0/ 192.0.2.1":         "invalid port 0",
+		"https://me:pw@example.com/ 192.0.2.1":     "must not have a password",
+		"ftp://example.com/ 192.0.2.1":             "is not the URL of a web site",
 		"../example.com 192.0.2.1":                 "is not a domain",
 		"me@example.com 192.0.2.1":                 "is not a domain",
 		"example 192.0.2.1":                        "is not a domain",

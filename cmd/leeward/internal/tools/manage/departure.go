@@ -37,19 +37,19 @@ func (d *departure) places(hasZonesElsewhere bool) []steering.Place {
 
 // run orders the drains, and waits until the clients have gone.
 func (d *departure) run(ctx context.Context, places []steering.Place) error {
+	if err := d.checkOthers(d.n); err != nil {
+		return err
+	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 
 	ramp, ttl := d.times()
 	for _, place := range places {
-		r := api.DrainRequest{Target: string(place), Reason: api.ReasonLeaving, Ahead: true, Force: len(d.added) > 0}
+		r := api.DrainRequest{Target: string(place), Reason: api.ReasonLeaving, Ahead: true, Force: true}
 		if ramp >= time.Second {
 			r.Over = ramp.String()
 		}
 		if _, err := change.Server(d.n.cfg).Drain(r); err != nil {
-			if refusal, ok := errors.AsType[*api.Refusal](err); ok {
-				err = errors.New(refusal.Reason) // this command has no --force
-			}
 			return fmt.Errorf("cannot drain %s: %w", place, err)
 		}
 		d.ordered = append(d.ordered, place)
@@ -68,7 +68,7 @@ func (d *departure) run(ctx context.Context, places []steering.Place) error {
 
 // times returns over which time the clients leave, and how long they then keep their answers.
 func (d *departure) times() (ramp, ttl time.Duration) {
-	sites := d.n.coloSites.with(util.Filter(d.gone, d.n.getsClients)...)
+	sites := d.sitesWithClients()
 	for _, s := range sites {
 		ttl = max(ttl, time.Duration(min(s.records[0].TTL, d.n.cfg.Steering.TTL.Max))*time.Second)
 	}
@@ -91,14 +91,22 @@ func (d *departure) confirm() (err error) {
 			return fmt.Errorf("somebody has changed the drain of %s", place)
 		}
 	}
+	return d.checkOthers(&now)
+}
 
-	for _, s := range d.n.coloSites.with(d.gone...) {
+// checkOthers returns an error if a site would lose its last server in service.
+func (d *departure) checkOthers(now *node) error {
+	for _, s := range d.sitesWithClients() {
 		hasOthers := slices.ContainsFunc(without(s.addresses, d.gone), now.getsClients)
 		if !hasOthers && len(d.added) == 0 {
-			return fmt.Errorf("%s has no other server in service", bare(s.name))
+			return fmt.Errorf("%s has no other server in service: see leeward status", bare(s.name))
 		}
 	}
 	return nil
+}
+
+func (d *departure) sitesWithClients() coloSites {
+	return d.n.coloSites.with(util.Filter(d.gone, d.n.getsClients)...)
 }
 
 // undo ends the drains, and restores those that they have replaced.

@@ -35,3 +35,21 @@ func TestPolicyMoved(t *testing.T) {
 		}
 	}
 }
+
+func TestPolicyAndColo(t *testing.T) {
+	for _, row := range []struct {
+		policy, without policy
+		uses            bool
+	}{
+		{"v; expect=sin", "v; expect=sin", true},
+		{"v; order=sin, ams,sin2", "v; order=ams,sin2", true},
+		{"v; order=ams,sin2", "v; order=ams,sin2", false},
+		{"v; weight=ams:3,sin:1", "v; weight=ams:3", true},
+		{"v; not=sin; count=2", "v; count=2", false},
+		{"v; colos=ams; country=SG:sin,JP:sin+sjc", "v; colos=ams; country=JP:sjc", true},
+	} {
+		if got, uses := row.policy.withoutColo("sin"), row.policy.uses("sin"); got != row.without || uses != row.uses {
+			t.Errorf("%q: got %q and %t, want %q and %t", row.policy, got, uses, row.without, row.uses)
+		}
+	}
+}

@@ -13,7 +13,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-const outsideRecords = `com. NS a.nic.
+const outsideRecords = `. NS c.nic.
+com. NS a.nic.
 com. NS b.nic.
 com. NS c.nic.
 a.nic. A 203.0.113.1
@@ -34,14 +35,18 @@ inner.com. NS ns.inner.com.
 ns.inner.com. A 10.0.0.53
 ns.inner.com. A 127.0.0.53`
 
-// outside is a resolver, and the name servers in outsideRecords. Each field is the beginning of some addresses.
-type outside struct{ silent, lame, noRoute string }
+// outside is a resolver, and the name servers in outsideRecords. Each text is the beginning of some addresses.
+type outside struct {
+	silent, lame, noRoute string
+
+	dropsTopLevel bool // as systemd-resolved does
+}
 
 func (o outside) exchange(_ context.Context, query *dns.Msg, to netip.AddrPort) (*dns.Msg, error) {
 	is := func(prefix string) bool { return prefix != "" && strings.HasPrefix(to.Addr().String(), prefix) }
 	q, reply := query.Question[0], new(dns.Msg).SetReply(query)
 	switch {
-	case is(o.silent):
+	case is(o.silent), o.dropsTopLevel && dns.CountLabel(q.Name) == 1:
 		return nil, os.ErrDeadlineExceeded
 	case is(o.noRoute):
 		return nil, &net.OpError{Op: "dial", Net: "udp", Err: syscall.ENETUNREACH}
@@ -80,6 +85,7 @@ func TestWitnesses(t *testing.T) {
 		{"a.com" + four, outside{noRoute: "198.18"}, ": 203.0.113.1, 203.0.113.2\n"},
 		{"a.com" + both, outside{noRoute: "3fff"}, "113.1, 3fff:a::1 (untested), 3fff:c::3 (untested)\n"},
 		{"a.com" + both, outside{silent: "3fff"}, "113.1\nIPv6 has no witness. Add"},
+		{"a.com" + four, outside{dropsTopLevel: true}, "of the root): 198.18.0.3\n"},
 		{"a.com" + four, outside{silent: "127"}, "No witness was found. Add"},
 	} {
 		args := strings.Fields(row.args)
