@@ -107,15 +107,15 @@ func countVotes(in *input, l *lines, b *ballot) quorums {
 	for i := range n.uplinks {
 		u := UplinkIndex(i)
 		targets, before := b.on(n, u), in.Before.verdictOn(n, u)
-		q.uplinks[u] = c.quorumOf(u, targets, before).besideServers(servers[u])
+		q.uplinks[u] = c.quorumOf(u, targets, before).besideServers(servers[u], in.standsAlone)
 
 		// A client of one family cannot use the addresses of the other.
 		v4 := util.Filter(targets, func(t targetVotes) bool { return t.target.family() == ipv4 })
 		v6 := util.Filter(targets, func(t targetVotes) bool { return t.target.family() == ipv6 })
 		if len(v4) > 0 && len(v6) > 0 {
 			q.families[u] = []quorum{
-				c.quorumOf(u, v4, before.forFamily(ipv4)).besideServers(servers[u]),
-				c.quorumOf(u, v6, before.forFamily(ipv6)).besideServers(servers[u]),
+				c.quorumOf(u, v4, before.forFamily(ipv4)).besideServers(servers[u], in.standsAlone),
+				c.quorumOf(u, v6, before.forFamily(ipv6)).besideServers(servers[u], in.standsAlone),
 			}
 		}
 	}

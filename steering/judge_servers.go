@@ -60,6 +60,14 @@ func (q *quorums) serversFound() map[UplinkIndex][]targetVerdict {
 	return found
 }
 
+// standsAlone reports whether clients leave a target of an uplink without leaving the uplink: it is drained, or a name
+// checks it. It is then a server, even if no name gives it the check of the uplinks.
+func (in *input) standsAlone(t Target) bool {
+	isChecked := func(s *Service) bool { return s.Check != "" }
+	return slices.ContainsFunc(in.index.roster.with(endpoint{addr: t.Addr}), isChecked) ||
+		activeDrain(PlaceOfAddress(t.Addr), in.Overrides, in.Now) != nil
+}
+
 // besideServers returns the quorum on an uplink without the failures of single servers. A target that fails goes on
 // counting as a server when its records are removed. The first row that fits applies:
 //
@@ -68,8 +76,8 @@ func (q *quorums) serversFound() map[UplinkIndex][]targetVerdict {
 //	is a server   have targets that are no servers, and all these are down  does not count
 //	is a server   do no better                                              counts
 //	is a server   do better                                                 is replaced by the best of them
-func (q quorum) besideServers(servers []targetVerdict) quorum {
-	if len(servers) == 0 {
+func (q quorum) besideServers(servers []targetVerdict, standsAlone func(Target) bool) quorum {
+	if len(servers) == 0 && len(q.found) < 2 {
 		return q
 	}
 
@@ -77,7 +85,7 @@ func (q quorum) besideServers(servers []targetVerdict) quorum {
 	isServer := func(t targetVerdict) bool {
 		isItself := func(s targetVerdict) bool { return s.target.ID == t.target.ID.ofServer() }
 		wasServer := q.before != nil && slices.Contains(q.before.replaced, t.target) && t.state != Up
-		return wasServer || slices.ContainsFunc(servers, isItself)
+		return wasServer || slices.ContainsFunc(servers, isItself) || standsAlone(t.target)
 	}
 
 	q.found = nil
