@@ -56,6 +56,8 @@ const (
 	FailoverUnrecorded   Kind = "failover-unrecorded"
 	DrainStrands         Kind = "drain-strands"
 	DrainSkipped         Kind = "drain-skipped"
+	DrainWaits           Kind = "drain-waits"
+	DrainStuck           Kind = "drain-stuck"
 )
 
 // Colos and clients.
@@ -269,6 +271,10 @@ func Table() []Row {
 		finding(FailoverUnrecorded, Warning, "NAME", "a failover with `return=manual` cannot be recorded"),
 		finding(DrainStrands, Cause, "TARGET", "a drain leaves a name without a healthy server"),
 		finding(DrainSkipped, Warning, "TARGET", "a planned drain did not begin"),
+		finding(DrainWaits, Note, "TARGET", "says what the drain of a new or retired server or colo waits for"),
+		risk(DrainStuck, Warning, usualWait, "TARGET",
+			"the drain of a [new or retired server](drains.md#drains-that-end-by-themselves) has waited for an edit "+
+				"or its checks for 15 minutes").testedByAll(),
 
 		// Colos and clients.
 		finding(UpstreamDown, Cause, "UPSTREAM", "an upstream is failing"),

@@ -159,6 +159,16 @@ func (f *Findings) IsUntested(id string) bool {
 	return false
 }
 
+// Excuse turns the warnings so far that match into notes. They begin no risk, and one that is known stays on the list.
+func (f *Findings) Excuse(matches func(kind trouble.Kind, subject string) bool) {
+	for _, found := range f.list {
+		if found.Level == LevelWarning && matches(found.Code, found.Subject) {
+			found.Level, found.Risk, found.Do = LevelNote, "", ""
+			f.Untested(found.Code, found.Subject)
+		}
+	}
+}
+
 // DropAdvice removes what to do from the findings so far.
 func (f *Findings) DropAdvice() {
 	for _, found := range f.list {

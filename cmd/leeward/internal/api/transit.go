@@ -9,3 +9,6 @@ const (
 	// ReasonLeaving keeps clients from an address or a colo until no name has it, and no node probes it.
 	ReasonLeaving = "retired: waits for leeward sync"
 )
+
+// IsTransit reports whether a drain with this reason ends by itself.
+func IsTransit(reason string) bool { return reason == ReasonArriving || reason == ReasonLeaving }

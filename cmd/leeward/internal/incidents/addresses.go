@@ -41,7 +41,7 @@ type failure struct {
 // addressTracker turns the verdicts on services into reports. Its work grows with the services that fail.
 type addressTracker struct {
 	failures map[steering.TargetID]*failure
-	unsure   map[string]bool // subjects that refuse the probes: no incident begins, and none ends
+	unsure   map[string]bool // subjects that refuse the probes, or are in transit: no incident begins, and none ends
 	started  time.Time
 	lastNew  time.Time         // when the newest failure was seen
 	sizes    map[string]growth // by subject that this node has concluded, and that has not ended in the log
@@ -125,7 +125,7 @@ func subjectOf(n *steering.Network, s steering.Service) string {
 }
 
 // update finds the present failures. An address that is at risk but keeps its clients is none, unless it
-// failed before. Nor is one that refuses the probes, which is a risk.
+// failed before. Nor is one that refuses the probes, which is a risk, or one in transit.
 func (t *addressTracker) update(s *Snapshot) {
 	before, v := t.failures, s.View.Verdicts
 	t.failures, t.started = make(map[steering.TargetID]*failure, len(before)), cmp.Or(t.started, s.At)
@@ -136,10 +136,11 @@ func (t *addressTracker) update(s *Snapshot) {
 
 	for service := range v.TroubledServices() {
 		f := before[service.ID]
+		isExcused := service.Inconclusive() || s.transit.hasService(s.View.Network, service.Service)
 		switch {
 		case service.Measured <= steering.Up:
 			continue
-		case service.Inconclusive() && (f == nil || f.under == ""):
+		case isExcused && (f == nil || f.under == ""):
 			t.unsure[subjectOf(s.View.Network, service.Service)] = true
 			continue
 		case f != nil:

@@ -56,6 +56,8 @@ type Snapshot struct {
 	View   *dnsserver.View
 	Digest steering.Digest // digest of the network configuration
 	Zones  *zones.Set      // without ACME challenges
+
+	transit inTransit // set by the recorder
 }
 
 // Recorder keeps the log of incidents, and adds the conclusions of this node. It has its own goroutine, because the loop that
@@ -163,6 +165,9 @@ func (r *Recorder) report(ctx context.Context, s *Snapshot) {
 	at := situation{now: s.At, ahead: time.Until(node.Time()), rank: rank(members, r.opts.Node, s.Digest),
 		majority: majority(members, s.Digest, s.verdictDigest()), log: log, contact: r.contact(),
 		kept: &r.kept, detours: &r.detours}
+	transit, drains := splitTransit(node.Overrides(), node.Time())
+	s.transit = transit
+
 	var list []candidate
 	if !s.blind() { // a blind node is probably cut off itself
 		list = append(list, s.verdicts(members)...)
@@ -172,7 +177,7 @@ func (r *Recorder) report(ctx context.Context, s *Snapshot) {
 		list = append(list, memberStates(members)...)
 		list = append(list, nodeStates(r.withUnheard(members), r.opts.Node, at)...)
 	}
-	list = append(list, overrides(node.Overrides(), s.View.Network, log, r.opts.Node, node.Time())...)
+	list = append(list, overrides(drains, s.View.Network, log, r.opts.Node, node.Time())...)
 	if !r.opts.Clustered || s.At.Sub(r.started) > recentWindow { // just after the start, a missing node may only be late
 		list = append(list, formerMembers(log.BadNodes(), members)...)
 		list = append(list, removedNodes(members, r.opts.Listed, r.opts.Node, at)...)

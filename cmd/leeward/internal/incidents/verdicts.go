@@ -48,7 +48,7 @@ func (s *Snapshot) verdicts(members []cluster.Member) (list []candidate) {
 	}
 	best, unsure := make([]linkState, len(n.Colos())), make([]bool, len(n.Colos()))
 	for u := range v.Uplinks {
-		verdict := &v.Uplinks[u]
+		verdict := s.transit.rest(n, steering.UplinkIndex(u), &v.Uplinks[u])
 		is := linkStateOf(verdict)
 		if is != unknown {
 			add("uplink:"+n.UplinkName(steering.UplinkIndex(u)), is.String(), verdict)

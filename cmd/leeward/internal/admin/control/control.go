@@ -75,6 +75,7 @@ type Control struct {
 	detours     effect.Detours
 	nameServers nameServers
 	loneSites   loneSites
+	steered     steeredAddresses
 	aliases     atomic.Pointer[aliases]
 	manual      dnsserver.ManualNames
 	unrecorded  atomic.Pointer[map[string]string] // by name: why a failover cannot be recorded; nil: all are
@@ -192,6 +193,14 @@ func (c *Control) WeakPoints(ctx context.Context) (api.WeakPoints, error) {
 		facts.Voters = cfg.Cluster.Voters
 	}
 	return weak.Find(ctx, facts)
+}
+
+// listedNodes returns the entries of cluster.nodes that are in force.
+func (c *Control) listedNodes() []config.ListedNode {
+	if cl := c.Settings.InForce().Config.Cluster; cl != nil {
+		return cl.Nodes
+	}
+	return nil
 }
 
 // nodesOf returns the members, and the nodes of cluster.nodes that have not joined.

@@ -60,6 +60,7 @@ func (c *Control) findings(st api.Status, effects *effect.Report) []api.Finding 
 			st.Strangers)
 	}
 	disagreements(f, c.Cluster.Members())
+	c.excuseUnsynced(f)
 	return c.Risks.Complete(f)
 }
 
@@ -118,6 +119,9 @@ func nameProblems(f *api.Findings, st api.Status, effects *effect.Report) {
 func (c *Control) drainProblems(f *api.Findings, st api.Status) {
 	c.planProblems(f)
 	for _, o := range st.Overrides {
+		if api.IsTransit(o.Reason) { // see transitProblems
+			continue
+		}
 		if o.Whole() && st.Names.Unhealthy > 0 && c.Stranded(steering.Place(o.Target)).Matched > 0 {
 			f.Add(trouble.DrainStrands, o.Target,
 				"%s is drained since %s by %s: %s", o.Target, util.Clock(o.Issued, time.Now()), o.By, o.Reason).

@@ -34,6 +34,8 @@ func (c *Control) FindRisks(f *api.Findings) {
 	c.Health.CertificateProblems(f, ofCustomer)
 	c.refusalProblems(f, ofCustomer)
 	c.stateProblems(f)
+	c.transitProblems(f)
+	c.excuseUnsynced(f)
 }
 
 // removalLease is how long a removal is expected after the last word from the command that waits for it.
@@ -114,7 +116,8 @@ func (c *Control) memberProblems(f *api.Findings) {
 		case shown.NetworkDigest != "" && shown.NetworkDigest != own && !isRollingOut:
 			f.Add(trouble.Network, "nodes",
 				"node %s has another network configuration than %s", m.Name, c.Config.Node.Name).
-				Do("put the same configuration on all nodes, then on each: leeward reload --config-too")
+				Do("run leeward sync on the nodes with the old one. " +
+					"Or put the same configuration on all nodes, then on each: leeward reload --config-too")
 		}
 	}
 

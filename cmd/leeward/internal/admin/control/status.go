@@ -174,6 +174,7 @@ func (c *Control) Observe(view *dnsserver.View, before *steering.Verdicts, at ti
 	c.history.add(scopeOf(view), before, view.Verdicts, at)
 	c.recordDepartures(view)
 	c.settlePlans()
+	c.settleTransits(view)
 }
 
 // Flows returns where clients are sent now, and where they were sent earlier, for comparison. The first matching row determines the

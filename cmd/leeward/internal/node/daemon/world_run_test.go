@@ -101,7 +101,7 @@ func inWorld(t *testing.T, s *story, seed uint64, run func(*world)) {
 	if s.has("init") {
 		s.pace = paceOfInit(t)
 	}
-	if s.hasTier() {
+	if s.hasTier() && !s.hasTierOfInit() {
 		s.pace = s.tierPace()
 	}
 	s.waits = slices.ContainsFunc(s.events, func(e *event) bool { return e.kind == "hang" })
@@ -270,7 +270,7 @@ func (s *setup) configuration() string {
 		return strings.Join(util.Map(s.addrs(host), func(a netip.Addr) string { return `"` + a.String() + `"` }), ",")
 	}
 	witness := func(host string) string {
-		if s.hasColos() {
+		if s.hasColos() && !s.hasTierOfInit() {
 			return fmt.Sprintf("{address: %s, upstream: %s}", addrsOf(host)[0], s.upstream(host))
 		}
 		if s.has("init") {

@@ -70,6 +70,9 @@ func (t *tier) words() []string {
 
 func (t *tier) hasTier() bool { return t.check != "" }
 
+// hasTierOfInit reports whether the colos have the files that leeward init writes. All servers are then probed.
+func (s *setup) hasTierOfInit() bool { return s.hasTier() && s.has("init") }
+
 // hostOf returns the colo of a web server. It returns a host as it is.
 func hostOf(name string) string {
 	if len(name) == len("a1") {
@@ -244,6 +247,11 @@ func (s *setup) tierConfiguration() string {
 
 	text := fmt.Sprintf("check: {port: %d, type: %s}\ncolos:\n", webPort, check)
 	for _, colo := range letters(s.servers) {
+		if s.hasTierOfInit() {
+			text += s.coloOfInit(colo, util.Map(s.served(colo), webAddr))
+			continue
+		}
+
 		probe := util.Map(s.probed(colo), func(name string) string { return webAddr(name).String() })
 		uplink := fmt.Sprintf("{upstreams: [%s], prefixes: [%s], probe: [%s]}",
 			s.upstreamOf[colo], netip.PrefixFrom(addrsOf(colo)[0], 24).Masked(), strings.Join(probe, ","))
@@ -253,15 +261,27 @@ func (s *setup) tierConfiguration() string {
 	return text
 }
 
+// coloOfInit returns an entry of colos, as leeward init writes it.
+func (s *setup) coloOfInit(colo string, servers []netip.Addr) string {
+	quoted := util.Map(servers, func(a netip.Addr) string { return `"` + a.String() + `"` })
+	return fmt.Sprintf("- {name: %s, upstreams: [%s], addresses: [%s], location: {lat: 0, lon: %d}}\n",
+		colo, s.upstreamOf[colo], strings.Join(quoted, ", "), s.longitude(colo))
+}
+
 // tierRecords returns the records of www.
 func (s *setup) tierRecords() (text string) {
+	record, settings := "www A", s.timing("; %s=%s")
+	if s.hasTierOfInit() {
+		record, settings = "www 10 A", s.pace.check+"; policy=nearest"
+	}
+
 	for _, colo := range letters(s.servers) {
 		for _, name := range s.served(colo) {
-			text += fmt.Sprintln("www A", webAddr(name))
+			text += fmt.Sprintln(record, webAddr(name))
 		}
 	}
 	if s.check == "url" {
-		text += fmt.Sprintf("_steer.www TXT \"v=steer1; check=http://www.example.com/%s\"\n", s.timing("; %s=%s"))
+		text += fmt.Sprintf("_steer.www TXT \"v=steer1; check=http://www.example.com/%s\"\n", settings)
 	}
 	return text
 }

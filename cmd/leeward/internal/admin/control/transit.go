@@ -1,0 +1,297 @@
+package control
+
+import (
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config"
+	"leeward/dnsserver"
+	"leeward/internal/trouble"
+	"leeward/internal/util"
+	"leeward/steering"
+	"leeward/zones"
+)
+
+// This file ends the drains of servers and colos in transit: those that leeward node adds or retires.
+
+const (
+	// transitPatience is how long an operator may take for the steps after leeward node, before they become risks.
+	transitPatience = 15 * time.Minute
+
+	// noResultAfter is the time without a vote on an IPv6 address that shows that no node can probe it.
+	noResultAfter = 30 * time.Second
+)
+
+// transit is what a node knows about the place of such a drain.
+type transit struct {
+	drain      steering.Override
+	unsynced   []string // nodes that may have other colos, or older zones
+	configured bool     // a colo has the new address; the retired place is still probed, or a colo
+	named      bool     // a steered name has the address
+	passes     bool     // all checks of the address are up
+}
+
+// awaited is what a drain waits for.
+type awaited int
+
+const (
+	awaitsNothing awaited = iota
+	awaitsSync
+	awaitsEdit
+	awaitsChecks
+)
+
+func (t transit) arrives() bool { return t.drain.Reason == api.ReasonArriving }
+
+// awaits decides whether a drain ends. The first row that fits applies:
+//
+//	the place   and                                the drain waits for
+//	any         some node is unsynced              leeward sync
+//	arrives     is not configured, or not named    the edit
+//	arrives     does not pass its checks           its checks
+//	leaves      is configured, or named            the edit
+//	any         otherwise                          nothing
+func (t transit) awaits() awaited {
+	switch {
+	case len(t.unsynced) > 0:
+		return awaitsSync
+	case t.arrives() && (!t.configured || !t.named):
+		return awaitsEdit
+	case t.arrives() && !t.passes:
+		return awaitsChecks
+	case !t.arrives() && (t.configured || t.named):
+		return awaitsEdit
+	}
+	return awaitsNothing
+}
+
+// waited returns the time since the last client has left.
+func (t transit) waited(now time.Time) time.Duration {
+	return now.Sub(t.drain.Issued.Add(t.drain.Over))
+}
+
+// transits returns the places in transit that are wholly drained. view may be nil.
+func (c *Control) transits(view *dnsserver.View) (list []transit) {
+	if view == nil || view.Verdicts == nil {
+		return nil
+	}
+
+	now, network := c.Cluster.Time(), view.Network
+	for _, o := range c.Cluster.Overrides() {
+		if !api.IsTransit(o.Reason) || !o.Active(now) {
+			continue
+		}
+
+		addr, isAddress := o.Place.Address()
+		t := transit{drain: o, named: isAddress && c.steered.has(view.Zones, addr)}
+		members, required := c.Cluster.Members(), []string(nil)
+		if t.arrives() {
+			t.configured = isAddress && network.UplinkOf(addr) != steering.NoUplink
+			t.passes = t.configured && passesChecks(view, o, now)
+		} else {
+			isIt := func(probed steering.Target) bool { return probed.Addr == addr }
+			t.configured = slices.ContainsFunc(network.Targets(), isIt) || len(network.Covers(o.Place)) > 0
+			required = util.Map(c.listedNodes(), func(n config.ListedNode) string { return n.Name })
+		}
+		t.unsynced = unsynced(members, required, c.newestNetwork(members, o))
+		list = append(list, t)
+	}
+
+	if list == nil {
+		c.steered.forget()
+	}
+	return list
+}
+
+// newestNetwork returns the digest of the node on which the command ran. While that is away, this node's must do.
+func (c *Control) newestNetwork(members []cluster.Member, drain steering.Override) steering.Digest {
+	for _, m := range members {
+		if m.Name == drain.Issuer && m.State == cluster.Alive {
+			return m.NetworkDigest
+		}
+	}
+	return c.Settings.InForce().Digest
+}
+
+// unsynced returns the living members, and the required nodes, that are not known to have a network and their zones.
+func unsynced(members []cluster.Member, required []string, network steering.Digest) []string {
+	names := slices.Clone(required)
+	for _, m := range members {
+		switch {
+		case m.NetworkDigest == network && m.Zones.Behind == 0:
+			names = slices.DeleteFunc(names, func(name string) bool { return name == m.Name })
+		case m.State == cluster.Alive, m.State == cluster.Suspect:
+			names = util.AppendNew(names, m.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// passesChecks reports whether fresh votes find a drained address and its uplink up. The address must be in a colo.
+// One of IPv6 that no node can probe passes, or it would keep the server's other address drained, too.
+func passesChecks(view *dnsserver.View, drain steering.Override, now time.Time) bool {
+	addr, _ := drain.Place.Address()
+	passes := func(v *steering.Verdict) bool {
+		if v.Measured == steering.Unknown {
+			return addr.Is6() && now.Sub(util.Later(v.Since, drain.Issued)) >= noResultAfter
+		}
+		return v.Measured == steering.Up && !v.Stale
+	}
+
+	for _, s := range view.Verdicts.ServicesAt(drain.Place) {
+		if s.Check != "" && (view.Verdicts.IsUnwatched(s.ID) || !passes(view.Verdicts.OfService(s.ID))) {
+			return false
+		}
+	}
+
+	u := view.Network.UplinkOf(addr)
+	switch uplink := &view.Verdicts.Uplinks[u]; {
+	case len(view.Network.Uplinks()[u].Probe) == 0:
+		return true
+	case uplink.Families == nil:
+		return passes(uplink)
+	case addr.Is4():
+		return passes(&uplink.Families[0])
+	default:
+		return passes(&uplink.Families[1])
+	}
+}
+
+// settleTransits ends the drains that wait for nothing. Every node does so, because any other may be down. A node waits
+// while it is blind, and while it or the drain is so new that it may have missed an order.
+func (c *Control) settleTransits(view *dnsserver.View) {
+	rules := c.Settings.InForce().Config.Steering
+	if !c.Daemon.Ready() || view.Verdicts.Blind || time.Since(c.Started) < rules.Stale {
+		return
+	}
+
+	for _, t := range c.transits(view) {
+		if t.awaits() != awaitsNothing || t.waited(c.Cluster.Time()) < rules.Stale {
+			continue
+		}
+
+		end := steering.Override{
+			Place:   t.drain.Place,
+			Action:  steering.Undrain,
+			By:      t.drain.By,
+			Reason:  "retired",
+			Issued:  c.clusterTime(),
+			Version: t.drain.Version + 1, // lower than that of any later order, which has its time as its version
+			Issuer:  c.Config.Node.Name,
+		}
+		if t.arrives() {
+			end.Reason, end.Over = "new: passes its checks", rules.Ramp
+		}
+		if c.fitDegrees(&end) != nil {
+			end.Degrees = steering.Degrees{}
+		}
+		c.Cluster.Settle(end)
+		c.Logger.Info("drain ends by itself", "target", string(end.Place), "reason", end.Reason, "over", end.Over)
+	}
+}
+
+// transitProblems says what the drains wait for. A node that stays unsynced has a risk of its own.
+func (c *Control) transitProblems(f *api.Findings) {
+	for _, t := range c.transits(c.Server.View()) {
+		kind, place, role := trouble.DrainWaits, string(t.drain.Place), "retired"
+		if t.awaits() != awaitsSync && t.waited(c.Cluster.Time()) > transitPatience {
+			kind = trouble.DrainStuck
+		}
+		if t.arrives() {
+			role = "new"
+		}
+
+		const format = "%s is %s, and stays drained until %s"
+		switch t.awaits() {
+		case awaitsSync:
+			f.Add(kind, place, format, place, role, "you have run leeward sync on "+firstOf(t.unsynced))
+		case awaitsEdit:
+			f.Add(kind, place, format, place, role, "the zones and the configuration are edited").
+				Do("if leeward node has ended on %s, run it again, and edit the names that it lists", t.drain.Issuer)
+		case awaitsChecks:
+			f.Add(kind, place, format, place, role, "it passes its checks").
+				Do("see what the probes of the new server find: leeward status --votes")
+		case awaitsNothing:
+		}
+	}
+}
+
+// excuseUnsynced turns the warnings into notes that are usual between leeward node and leeward sync.
+func (c *Control) excuseUnsynced(f *api.Findings) {
+	isUnderWay := func(t transit) bool {
+		return t.awaits() == awaitsSync && t.waited(c.Cluster.Time()) <= transitPatience
+	}
+	if !slices.ContainsFunc(c.transits(c.Server.View()), isUnderWay) {
+		return
+	}
+
+	members := util.Map(c.Cluster.Members(), func(m cluster.Member) string { return m.Name })
+	f.Excuse(func(kind trouble.Kind, subject string) bool {
+		switch kind {
+		case trouble.Network, trouble.VotesIgnored, trouble.NS, trouble.NameServer:
+			return true
+		case trouble.Settings:
+			return subject == "cluster.nodes"
+		case trouble.NodeGone, trouble.FollowedAbsent:
+			return !slices.Contains(members, subject) // it joins after the sync
+		default:
+			return false
+		}
+	})
+}
+
+// steeredAddresses remembers the addresses of steered names, so that only changed zones are searched again.
+type steeredAddresses struct {
+	mu     sync.Mutex
+	of     *zones.Set
+	byZone map[zones.Name]map[netip.Addr]bool
+}
+
+// has reports whether a steered name has an address.
+func (s *steeredAddresses) has(set *zones.Set, addr netip.Addr) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.of == nil {
+		s.byZone = map[zones.Name]map[netip.Addr]bool{}
+	}
+	for _, origin := range set.Changed(s.of) {
+		delete(s.byZone, origin)
+		if z := set.Zone(origin); z != nil && z.Steered() > 0 {
+			s.byZone[origin] = steeredIn(z)
+		}
+	}
+	s.of = set
+
+	for _, addrs := range s.byZone {
+		if addrs[addr] {
+			return true
+		}
+	}
+	return false
+}
+
+// forget frees the memory of old zones.
+func (s *steeredAddresses) forget() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.of, s.byZone = nil, nil
+}
+
+func steeredIn(z *zones.Zone) map[netip.Addr]bool {
+	addrs := map[netip.Addr]bool{}
+	for set := range z.SteeredSets() {
+		if set.Type == dns.TypeA || set.Type == dns.TypeAAAA {
+			for _, addr := range set.Addrs() {
+				addrs[addr] = true
+			}
+		}
+	}
+	return addrs
+}
