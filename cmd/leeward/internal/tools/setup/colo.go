@@ -60,7 +60,7 @@ func (c *Colo) parseList(list string) (err error) {
 		if name, value, isOption := strings.Cut(item, "="); isOption {
 			option, item = strings.ToLower(strings.TrimSpace(name)), value
 			if !slices.Contains(optionNames(), option) {
-				return fmt.Errorf("unknown option %q%s. Put a space between two colos", util.Cut(name),
+				return fmt.Errorf("unknown option %q%s\nIf it is another colo, put a space before it", util.Cut(name),
 					util.Hint(option, optionNames()))
 			}
 		}

@@ -62,8 +62,8 @@ func TestMistakesInColos(t *testing.T) {
 		"a=192.0.2.1 192.0.2.2":                `"192.0.2.2" is not a colo`,
 		"a=192.0.2.1, 192.0.2.2":               "no space after a comma",
 		"a=192.0.2.1 provider=x":               "put a comma before it",
-		"a=192.0.2.1,b=192.0.2.2":              "Put a space between two colos",
-		"a=192.0.2.1,provder=x":                `did you mean "provider"`,
+		"a=192.0.2.1,b=192.0.2.2":              "put a space before it",
+		"a=192.0.2.1,provder=x":                "did you mean provider?",
 		"a=192.0.2.1,provider=x,192.0.2.2":     "before provider=",
 		"a=192.0.2.1,ns=192.0.2.53,192.0.2.2":  "takes one host",
 		"a=192.0.2.1,location=Paris,192.0.2.2": "invalid location",
@@ -91,7 +91,7 @@ func TestLimitsOfProviders(t *testing.T) {
 		"x,y":         "With two colos",
 		"x,x,y":       "With two providers",
 		"x,x,y,z":     "only one colo (y, z)",
-		"x,x,,":       "Without provider= for c2 and c3",
+		"x,x,,":       "Without provider= for c2, c3",
 		"x,x,y,y z,z": "",
 	} {
 		var n network
