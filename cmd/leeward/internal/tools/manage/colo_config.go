@@ -66,16 +66,17 @@ func (e coloEditor) setServers(u steering.UplinkIndex, c serverChange) {
 		}
 	}
 
+	newProbes := without(probes, probed)
 	if isShort {
-		e.editAddresses(path+".addresses", c.gone, util.Unique(outside, without(probes, probed)))
+		e.editAddresses(path+".addresses", c.gone, util.Map(util.Unique(outside, newProbes), netip.Addr.String))
 		return
 	}
-	e.editAddresses(path+".prefixes", c.gone, outside)
-	e.editAddresses(path+".probe", c.gone, without(probes, probed))
+	e.editAddresses(path+".prefixes", c.gone, util.Map(util.Map(outside, setup.PrefixOf), netip.Prefix.String))
+	e.editAddresses(path+".probe", c.gone, util.Map(newProbes, netip.Addr.String))
 }
 
 // editAddresses edits a list of addresses or prefixes. It removes the key of one that would be empty.
-func (e coloEditor) editAddresses(path string, gone, added []netip.Addr) {
+func (e coloEditor) editAddresses(path string, gone []netip.Addr, added []string) {
 	stays := func(text string) bool {
 		a, _ := netip.ParseAddr(text) // a prefix gives none
 		if p, err := netip.ParsePrefix(text); err == nil && p.IsSingleIP() {
@@ -84,7 +85,7 @@ func (e coloEditor) editAddresses(path string, gone, added []netip.Addr) {
 		return !slices.Contains(gone, a)
 	}
 
-	wanted := util.Unique(util.Filter(e.List(path), stays), util.Map(added, netip.Addr.String))
+	wanted := util.Unique(util.Filter(e.List(path), stays), added)
 	if len(wanted) > 0 {
 		e.SetList(path, wanted)
 	} else if len(e.List(path)) > 0 {

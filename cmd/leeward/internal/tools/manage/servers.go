@@ -151,7 +151,7 @@ func (n *node) admit(y *edit.YAML, s server) {
 	allowed := n.cfg.Cluster.Allow
 	for _, a := range s.Addresses {
 		if len(allowed) > 0 && !slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(a) }) {
-			y.Append("cluster.allow", edit.Scalar(netip.PrefixFrom(a, a.BitLen()).String()))
+			y.Append("cluster.allow", edit.Scalar(setup.PrefixOf(a).String()))
 		}
 	}
 }

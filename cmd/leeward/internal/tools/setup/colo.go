@@ -178,7 +178,8 @@ func (c Colo) Entry(addresses []netip.Addr, isShort bool) string {
 	if isShort {
 		uplink += "addresses: " + quoted(addresses)
 	} else {
-		uplink = fmt.Sprintf("uplinks: [{%sprefixes: %s, probe: %[2]s}]", uplink, quoted(addresses))
+		prefixes := quoted(util.Map(addresses, PrefixOf))
+		uplink = fmt.Sprintf("uplinks: [{%sprefixes: %s, probe: %s}]", uplink, prefixes, quoted(addresses))
 	}
 	return fmt.Sprintf("{name: %s, %s, location: {lat: %g, lon: %g}}", edit.Scalar(c.Name), uplink, c.Location.Lat,
 		c.Location.Lon)
@@ -197,7 +198,10 @@ func NodeEntry(n config.ListedNode) string {
 	return entry + "}"
 }
 
-func quoted(addresses []netip.Addr) string {
-	words := util.Map(addresses, func(a netip.Addr) string { return strconv.Quote(a.String()) })
+// PrefixOf returns the prefix that has only one address.
+func PrefixOf(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
+
+func quoted[T fmt.Stringer](list []T) string {
+	words := util.Map(list, func(item T) string { return strconv.Quote(item.String()) })
 	return "[" + strings.Join(words, ", ") + "]"
 }

@@ -3,7 +3,6 @@ package setup
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -128,7 +127,7 @@ func Locate(colos []Colo) (shares []float64, err error) {
 	at, unknown := clients.Colos()
 	if len(unknown) > 0 {
 		return nil, fmt.Errorf("the built-in map does not have the addresses of %s. "+
-			"After each of these colos, add a comma and its location (examples: %s)", util.Series(unknown, "and"),
+			"Add a comma and the location to each such colo (examples: %s)", util.Series(unknown, "and"),
 			locationExamples)
 	}
 	for i := range colos {
@@ -140,7 +139,7 @@ func Locate(colos []Colo) (shares []float64, err error) {
 }
 
 func (c Colo) forMap() steering.Colo {
-	prefixes := util.Map(c.Addresses(), func(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) })
+	prefixes := util.Map(c.Addresses(), PrefixOf)
 	return steering.Colo{
 		Name:      c.Name,
 		Location:  *cmp.Or(c.Location, new(steering.Location)),
