@@ -72,7 +72,8 @@ type ForecastMove struct {
 	// large cities near most of these clients, such as "Tokyo, Seoul, Osaka"; "": everywhere, or not known
 	Cities string `json:"cities"`
 
-	samePlace bool // only the health of the destination changes
+	samePlace bool     // only the health of the destination changes
+	toColos   []string // as in FlowEnd
 }
 
 // maxRegions limits the regions listed for a move.

@@ -129,7 +129,7 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 				}
 
 				if all[m] == nil {
-					all[m] = &movedClients{regions: map[*steering.Region]float64{}}
+					all[m] = &movedClients{toColos: t.to.Colos, regions: map[*steering.Region]float64{}}
 				}
 				all[m].add(region, demand*t.share, share*t.share)
 			}
@@ -152,6 +152,7 @@ func (w *comparison) moves(reach *steering.Reach) (list []ForecastMove) {
 			Regions:     of.names(w.now.Network),
 			InAll:       len(of.regions),
 			samePlace:   m.samePlace,
+			toColos:     of.toColos,
 		}
 		if w.withCities {
 			move.Cities = w.citiesOf(reach, of)
@@ -178,6 +179,7 @@ type fromTo struct {
 
 // movedClients sums up clients that would get a different answer.
 type movedClients struct {
+	toColos       []string
 	demand, share float64
 	regions       map[*steering.Region]float64 // moved share of all clients, by region; empty: all regions
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -21,6 +22,7 @@ import (
 // drillOptions has the options of "leeward drill".
 type drillOptions struct {
 	at        server
+	colo      string
 	duration  time.Duration
 	resolvers []string
 }
@@ -36,14 +38,19 @@ The drill first tests that the standby serves the site, and that each name serve
 or the name has return=manual, it stops there. Otherwise it drains the primary, so real visitors use the standby. It
 watches the name move and return through a resolver, and sends one message with the result.
 
+For a name that is steered among colos, it drains a colo instead, and says beforehand who will move, and where to.
+
 Ctrl-C ends the drain at once. If the command is killed, the drain expires. The exit code is 1 if a step has failed.`,
 		Example: `  leeward drill www.example.com
+  leeward drill www.example.com --colo ams
   leeward drill https://www.example.com/shop --for 2m --resolver 192.0.2.53`,
 		Args: argCount(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) },
 	}
 	o.at.socketFlags(cmd)
-	cmd.Flags().Var(durationFlag(&o.duration, time.Minute), "for", "drain the primary for this time")
+	cmd.Flags().StringVar(&o.colo, "colo", "",
+		"drain the colo with this `NAME` (default: the primary, or the node's colo)")
+	cmd.Flags().Var(durationFlag(&o.duration, time.Minute), "for", "drain for this time")
 	cmd.Flags().StringArrayVar(&o.resolvers, "resolver", nil, "resolver, `ADDR[:PORT]` (default: those of this host)")
 	return cmd
 }
@@ -52,6 +59,9 @@ func (o *drillOptions) run(cmd *cobra.Command, name string) error {
 	subject, err := drill.ParseSubject(name)
 	if err != nil {
 		return usageError{err}
+	}
+	if cmd.Flags().Changed("colo") && o.colo == "" {
+		return usageError{errors.New("--colo is empty (example: --colo ams)")}
 	}
 	if o.duration < time.Second || o.duration > api.LongestDrill {
 		return usageError{fmt.Errorf("invalid --for %s: must be from 1s to %s", o.duration,
@@ -74,6 +84,7 @@ func (o *drillOptions) run(cmd *cobra.Command, name string) error {
 	defer stop()
 	result, err := drill.Run(ctx, drill.Options{
 		Subject: subject,
+		Colo:    o.colo,
 		For:     o.duration,
 		By:      userName(),
 		Client:  client,

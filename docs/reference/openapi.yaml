@@ -907,6 +907,73 @@ components:
         - stranded
         - stranded_total
       type: object
+    DrillPlan:
+      description: DrillPlan describes the servers of a name, and what the drain of a colo would do to its clients.
+      properties:
+        client:
+          description: 'a client subnet that gets the colo now; "": none is known'
+          type: string
+        moves:
+          description: the largest first; for IPv6 only if no IPv4 answer changes
+          items:
+            $ref: '#/components/schemas/ForecastMove'
+          type: array
+        name:
+          description: the steered name, to which a CNAME or an ALIAS may have led
+          type: string
+        page:
+          description: its front page, if a configured check tests a web server; otherwise ""
+          type: string
+        servers:
+          description: 'of both families; empty: the name is not steered among addresses'
+          items:
+            $ref: '#/components/schemas/DrillServer'
+          type: array
+        targets:
+          description: the colos, uplinks and upstreams of these servers, as drains name them
+          items:
+            type: string
+          type: array
+        ttl:
+          description: of its answers, in seconds
+          type: integer
+      required:
+        - name
+        - ttl
+        - page
+        - servers
+        - targets
+        - moves
+        - client
+      type: object
+    DrillServer:
+      description: DrillServer is an address of a name.
+      properties:
+        address:
+          type: string
+        colo:
+          description: '"": outside all colos'
+          type: string
+        reason:
+          description: evidence for the verdict
+          type: string
+        receives:
+          description: it would get clients of the drained colo
+          type: boolean
+        returning:
+          description: not all of its clients are back after a failure
+          type: boolean
+        verdict:
+          description: up, at-risk, down, drained or unknown
+          type: string
+      required:
+        - address
+        - colo
+        - verdict
+        - reason
+        - returning
+        - receives
+      type: object
     Dynamic:
       description: Dynamic tells whether dynamic updates are possible, as this node sees it.
       properties:
@@ -5415,6 +5482,46 @@ paths:
       tags:
         - dnssec
       x-role: admin
+  /v1/drill:
+    get:
+      operationId: get_v1_drill
+      parameters:
+        - description: domain name
+          in: query
+          name: name
+          required: true
+          schema:
+            type: string
+        - description: 'assumed to be drained; default: none'
+          in: query
+          name: colo
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DrillPlan'
+          description: Done.
+        "400":
+          $ref: '#/components/responses/NoSense'
+        "401":
+          $ref: '#/components/responses/NotShown'
+        "403":
+          $ref: '#/components/responses/NotAllowed'
+        "409":
+          $ref: '#/components/responses/Refused'
+        "429":
+          $ref: '#/components/responses/TooMany'
+      security:
+        - {}
+        - token: []
+        - certificate: []
+      summary: The servers of a name, and where the drill of a colo would send its clients
+      tags:
+        - drill
+      x-role: read
   /v1/events:
     get:
       operationId: get_v1_events

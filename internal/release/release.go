@@ -38,6 +38,7 @@ const (
 	PageSettings = 6 // "`timeout=` or `redirects=`"
 	Sync         = 6 // "`leeward sync`"
 
+	ColoDrills  = 7 // "cannot drill a colo"
 	ColoServers = 7 // "judges only whole uplinks"
 	Removals    = 7 // "gets no new gossip key"
 )

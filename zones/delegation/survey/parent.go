@@ -289,7 +289,7 @@ func SystemResolvers() []netip.AddrPort {
 func (s *Survey) resolve(ctx context.Context, name string, rrtype uint16) (delegation.Reply, string) {
 	why := "no resolver is configured"
 	for _, resolver := range s.Resolvers {
-		reply := s.exchange(ctx, resolver, plain(name, rrtype, true))
+		reply := s.exchange(ctx, resolver, s.withSubnet(plain(name, rrtype, true)))
 		switch {
 		case reply.Msg == nil:
 			why = fmt.Sprintf("the resolver %s does not answer: %s", resolver.Addr(), reply.Err)
@@ -300,6 +300,25 @@ func (s *Survey) resolve(ctx context.Context, name string, rrtype uint16) (deleg
 		}
 	}
 	return delegation.Reply{}, why
+}
+
+// withSubnet adds the client subnet to a query, if there is one.
+func (s *Survey) withSubnet(query *dns.Msg) *dns.Msg {
+	if !s.Subnet.IsValid() {
+		return query
+	}
+	if query.IsEdns0() == nil {
+		query.SetEdns0(dns.MinMsgSize, false)
+	}
+
+	opt := query.IsEdns0()
+	opt.Option = append(opt.Option, &dns.EDNS0_SUBNET{
+		Code:          dns.EDNS0SUBNET,
+		Family:        1,
+		SourceNetmask: uint8(s.Subnet.Bits()),
+		Address:       s.Subnet.Addr().AsSlice(),
+	})
+	return query
 }
 
 // Resolved is what a resolver says about the addresses of a name.

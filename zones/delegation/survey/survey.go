@@ -40,6 +40,9 @@ type Survey struct {
 	Patience    time.Duration               // timeout for one answer; required
 	TLSPorts    map[uint16]uint16           // maps a server's port to its TLS port; without an entry, TLS is not tried
 
+	// Subnet is an IPv4 client subnet to send to the resolvers (RFC 7871). It may be the zero value.
+	Subnet netip.Prefix
+
 	// Local maps a public address of this host to the one at which to query it, because NAT may not lead back here.
 	Local map[netip.Addr]netip.Addr
 

@@ -46,6 +46,14 @@ func answerRoutes(node *control.Control) []Route {
 				{Name: "client", Words: "also show the answers of this client"}},
 			Reply:  dnsserver.Forecast{},
 			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return whatIf(r, node) })},
+		{Method: "GET", Pattern: "/v1/drill", Role: RoleRead,
+			Summary: "The servers of a name, and where the drill of a colo would send its clients",
+			Query: []Param{
+				{Name: "name", Words: "domain name", Required: true},
+				{Name: "colo", Words: "assumed to be drained; default: none"},
+			},
+			Reply:  dnsserver.DrillPlan{},
+			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) { return planDrill(r, node) })},
 		{Method: "GET", Pattern: weakPointsPath, Role: RoleRead, Summary: "The single failures that would hurt",
 			Reply:  api.WeakPoints{},
 			Long:   true,
@@ -72,6 +80,15 @@ func explain(r *http.Request, node Reporter) (any, error) {
 		return nil, err
 	}
 	return node.Explain(name, qtype, asker)
+}
+
+func planDrill(r *http.Request, node *control.Control) (any, error) {
+	query := r.URL.Query()
+	name, err := zones.ParseName(query.Get("name"))
+	if err != nil || query.Get("name") == "" {
+		return nil, fmt.Errorf("invalid domain name %.80q", query.Get("name"))
+	}
+	return node.Server.PlanDrill(name, query.Get("colo"))
 }
 
 // withResolver adds the resolver that sends a client subnet, unless text is empty.

@@ -67,6 +67,11 @@ func (c *Client) WhatIf(query url.Values) (*dnsserver.Forecast, error) {
 	return &f, err
 }
 
+// PlanDrill returns the servers of a name and, unless colo is "", what the drain of that colo would do.
+func (c *Client) PlanDrill(name, colo string) (p dnsserver.DrillPlan, err error) {
+	return p, c.Do("GET", "/v1/drill?"+url.Values{"name": {name}, "colo": {colo}}.Encode(), nil, &p)
+}
+
 // WeakPoints returns the single failures that would hurt.
 func (c *Client) WeakPoints() (w api.WeakPoints, err error) {
 	return w, c.Do("GET", weakPointsPath, nil, &w)

@@ -71,6 +71,7 @@ var rules = map[string]rule{
 
 	"GET /metrics":                     {operators, 200, ""},
 	"GET /v1/whatif":                   {operators, 200, "?down=address:127.77.1.1"},
+	"GET /v1/drill":                    {operators, 200, "?name=www.example.com"},
 	"GET /v1/weak-points":              {operators, 200, ""},
 	"GET /v1/flows":                    {operators, 200, ""},
 	"GET /v1/beacon":                   {operators, 409, ""},

@@ -4,6 +4,7 @@
 //	ready.go     tests the nodes, the verdicts and the name servers
 //	visit.go     requests the site from each server
 //	watch.go     drains the primary, and watches the name move and return
+//	colo.go      has what differs if a colo takes the place of the primary
 //
 // The first three change nothing. The primary is drained only if none of their steps has failed.
 package drill
@@ -21,6 +22,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
+	"leeward/dnsserver"
 	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/zones"
@@ -30,6 +32,7 @@ import (
 // Options describe a drill.
 type Options struct {
 	Subject Subject
+	Colo    string        // to drain; "": the primary of a failover, or else the colo of the node
 	For     time.Duration // how long the primary is drained
 	By      string        // who drains it
 
@@ -76,6 +79,9 @@ type Result struct {
 	Moved    string   `json:"moved_after"`    // from the drain until the resolver gave the standby; "": it did not
 	Returned string   `json:"returned_after"` // from the end of the drain until it gave the primary; "": it did not
 	Steps    []Step   `json:"steps"`
+
+	Colo  string                   `json:"colo,omitempty"`  // that is drained; its servers count as the primary
+	Moves []dnsserver.ForecastMove `json:"moves,omitempty"` // where the visitors of that colo go
 }
 
 // Step is the result of one test, or an announcement.
@@ -172,6 +178,9 @@ func (d *drill) run(ctx context.Context) error {
 func (d *drill) notify() {
 	r := &d.result
 	text := fmt.Sprintf("%s moved to the standby after %s, and back after %s", r.Name, r.Moved, r.Returned)
+	if r.Colo != "" {
+		text = fmt.Sprintf("%s left %s after %s, and was back after %s", r.Name, r.Colo, r.Moved, r.Returned)
+	}
 	if at := slices.IndexFunc(r.Steps, isFailed); at >= 0 {
 		text = fmt.Sprintf("the test of %s has failed: %s", r.Name, r.Steps[at].Text)
 	}

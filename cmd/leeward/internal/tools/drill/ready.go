@@ -43,6 +43,14 @@ func (d *drill) testServers(s *site) error {
 		}
 	}
 
+	if s.colo != "" {
+		return d.testReceivers(s)
+	}
+	return d.testStandbys(s)
+}
+
+// testStandbys returns an error unless the primary has the visitors, and all standbys are up.
+func (d *drill) testStandbys(s *site) error {
 	first := s.addresses[0]
 	isRamping := func(v api.Service) bool { return v.Ramp != nil && v.Address == first.Address }
 	if first.Share < 1 || slices.ContainsFunc(d.status.Services, isRamping) {
@@ -55,17 +63,22 @@ func (d *drill) testServers(s *site) error {
 
 	for _, a := range s.addresses {
 		switch {
-		case slices.Contains(s.primary, a.Address):
+		case s.isPrimary(a.Address):
 		case a.Verdict == steering.Up:
 			d.add(OK, "", "the standby %s passes its check", a.Address)
 		default:
-			return &failure{
-				text: fmt.Sprintf("no probe shows that the standby %s works: %s", a.Address, a.Reason),
-				do:   "let a check= probe it; see: leeward explain " + bare(s.entry),
-			}
+			return s.unproven(a)
 		}
 	}
 	return nil
+}
+
+// unproven returns the error for a standby without a verdict.
+func (s *site) unproven(a dnsserver.ExplainedAddress) error {
+	return &failure{
+		text: fmt.Sprintf("no probe shows that %s works: %s", s.standbyLabel(a.Address), a.Reason),
+		do:   "let a check= probe it; see: leeward explain " + bare(s.entry),
+	}
 }
 
 const afterRepair = "repeat the drill when it is in service again; see: leeward status"
@@ -76,7 +89,8 @@ const planMargin = 5 * time.Minute
 // conflict returns an error if a drain concerns a server of the site, and begins before a time.
 func (s *site) conflict(o api.Override, before time.Time) error {
 	address, _ := strings.CutPrefix(o.Target, "address:")
-	if !s.has(address) || o.Issued.After(before) {
+	concernsSite := s.has(address) || slices.Contains(s.plan.Targets, o.Target)
+	if !concernsSite || o.Issued.After(before) {
 		return nil
 	}
 
@@ -96,24 +110,32 @@ func (s *site) outage(addresses []dnsserver.ExplainedAddress) error {
 		}
 
 		if a.Inconclusive {
-			text := fmt.Sprintf("%s %s refuses the probes: %s", s.roleOf(a), a.Address, a.Reason)
+			text := fmt.Sprintf("%s refuses the probes: %s", s.label(a.Address), a.Reason)
 			return &failure{text, "follow the advice of leeward status, and repeat the drill"}
 		}
 
-		text := fmt.Sprintf("%s %s is %s: %s", s.roleOf(a), a.Address, a.Verdict, a.Reason)
+		text := fmt.Sprintf("%s is %s: %s", s.label(a.Address), a.Verdict, a.Reason)
 		return &failure{text, afterRepair}
 	}
 	return nil
 }
 
-// roleOf calls the first address of each family the primary. A failure changes the answer, but not the order.
-func (s *site) roleOf(a dnsserver.ExplainedAddress) string {
-	is4 := parseAddress(a.Address).Is4()
+// label calls the first address of each family the primary. A failure changes the answer, but not the order.
+func (s *site) label(address string) string {
+	is4 := parseAddress(address).Is4()
 	sameFamily := func(other dnsserver.ExplainedAddress) bool { return parseAddress(other.Address).Is4() == is4 }
-	if s.addresses[slices.IndexFunc(s.addresses, sameFamily)].Address == a.Address {
-		return "the primary"
+	if s.colo == "" && s.addresses[slices.IndexFunc(s.addresses, sameFamily)].Address == address {
+		return "the primary " + address
 	}
-	return "the standby"
+	return s.standbyLabel(address)
+}
+
+// standbyLabel names a server that may get the visitors.
+func (s *site) standbyLabel(address string) string {
+	if s.colo != "" {
+		return serverLabel(s.plan, address)
+	}
+	return "the standby " + address
 }
 
 // testNodes reports the nodes that would miss the drain, and those that another node cannot query. A query from this
@@ -213,6 +235,11 @@ func (d *drill) testResolver(ctx context.Context, s *site) error {
 		}
 	}
 
+	s.ttl = max(s.ttl, r.TTL)
+	if s.colo != "" {
+		return d.testResolverAmongColos(s, util.Map(r.Addrs, netip.Addr.String))
+	}
+
 	// A hoster's ALIAS may leave out a family.
 	if s.flattened && !slices.ContainsFunc(r.Addrs, netip.Addr.Is6) {
 		is4 := func(address string) bool { return parseAddress(address).Is4() }
@@ -222,16 +249,21 @@ func (d *drill) testResolver(ctx context.Context, s *site) error {
 		return &failure{
 			text: fmt.Sprintf("the resolver gives %s for %s, not the primary %s",
 				describe(r.Addrs), name, list(s.primary)),
-			do: "if the name has just changed, wait until its TTL has passed; otherwise correct it at the DNS hoster",
+			do: afterTTL,
 		}
 	}
 
-	s.ttl = max(s.ttl, r.TTL)
 	if s.flattened {
-		d.add(Warning, "", "the DNS hoster answers for %s itself: only a drain shows whether that follows %s",
-			name, bare(s.entry))
+		d.warnOfFlattening(s)
 	} else {
 		d.add(OK, "", "%s leads to Leeward, and the resolver gives the primary %s", name, list(s.primary))
 	}
 	return nil
+}
+
+const afterTTL = "if the name has just changed, wait until its TTL has passed; otherwise correct it at the DNS hoster"
+
+func (d *drill) warnOfFlattening(s *site) {
+	d.add(Warning, "", "the DNS hoster answers for %s itself: only a drain shows whether that follows %s",
+		bare(s.public), bare(s.entry))
 }

@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -25,9 +26,13 @@ type site struct {
 
 	policy    dnsserver.ExplainedPolicy
 	ttl       uint32
-	addresses []dnsserver.ExplainedAddress // of both families; the first is the one to drain
+	addresses []dnsserver.ExplainedAddress // of both families; without a colo, the first is the one to drain
 	primary   []string                     // the answer now
 	standby   []string                     // the answer during the drain
+
+	colo        string // to drain; "": an address is drained, and the next fields are not set
+	plan        dnsserver.DrillPlan
+	farResolver bool // the resolver gets another colo, so it cannot show the move
 
 	others      []sharer // names that the drain moves, too
 	manual      []string // those of all moved names that have return=manual
@@ -38,10 +43,46 @@ type site struct {
 type sharer struct {
 	name    string // that visitors use
 	check   string
+	primary string // the address that its standbys are compared with
 	standby []string
 }
 
-func (s *site) place() steering.Place { return steering.Place("address:" + s.addresses[0].Address) }
+// place returns the target of the drain.
+func (s *site) place() steering.Place {
+	if s.colo != "" {
+		return steering.Place("colo:" + s.colo)
+	}
+	return steering.Place("address:" + s.addresses[0].Address)
+}
+
+// from names what the visitors leave.
+func (s *site) from() string { return cmp.Or(s.colo, "the primary") }
+
+// to names where the visitors go.
+func (s *site) to() string {
+	if s.colo != "" {
+		return "another colo"
+	}
+	return "the standby"
+}
+
+// hasMoved reports whether an answer shows the drain.
+func (s *site) hasMoved(answer []netip.Addr) bool {
+	if s.colo != "" {
+		return !s.isBack(answer)
+	}
+	return sameAddresses(answer, s.standby)
+}
+
+// isBack reports whether an answer is one of the time without the drain.
+func (s *site) isBack(answer []netip.Addr) bool {
+	if s.colo != "" {
+		return slices.ContainsFunc(util.Map(answer, netip.Addr.String), s.isPrimary)
+	}
+	return sameAddresses(answer, s.primary)
+}
+
+func (s *site) isPrimary(address string) bool { return slices.Contains(s.primary, address) }
 
 func (s *site) has(address string) bool {
 	return slices.ContainsFunc(s.addresses, func(a dnsserver.ExplainedAddress) bool { return a.Address == address })
@@ -76,7 +117,7 @@ func (d *drill) findSite(ctx context.Context) (*site, error) {
 
 // readPolicy sets the policy and the addresses of a site from the answers for a name.
 func (d *drill) readPolicy(s *site, name string) error {
-	s.addresses, s.primary = nil, nil
+	s.addresses, s.primary, s.colo = nil, nil, ""
 	for _, qtype := range []string{"A", "AAAA"} {
 		e, err := d.Client.Explain(name, qtype, "")
 		if err != nil {
@@ -98,6 +139,10 @@ func (d *drill) readPolicy(s *site, name string) error {
 
 	isHost := func(a dnsserver.ExplainedAddress) bool { return !isAddress(a.Address) }
 	isFailover := s.policy.Kind == steering.PolicyFailover.String() && len(s.addresses) > 1
+	mayBeAmongColos := !isFailover && len(d.status.Colos) > 1
+	if d.Colo != "" || mayBeAmongColos {
+		return d.readColo(s, name)
+	}
 	if !isFailover || slices.ContainsFunc(s.addresses, isHost) {
 		return &failure{
 			text: bare(s.public) + " has no primary and standby: a drill needs policy=failover among addresses",
@@ -238,29 +283,38 @@ func (d *drill) astray(public, end string, addrs []netip.Addr) error {
 
 // forecast sets what the drain of the primary would do to the site, and to other names.
 func (d *drill) forecast(s *site) error {
-	f, err := d.Client.WhatIf(url.Values{"drained": {string(s.place())}, "client": {"127.0.0.1"}})
+	client := cmp.Or(s.plan.Client, "127.0.0.1")
+	f, err := d.Client.WhatIf(url.Values{"drained": {string(s.place())}, "client": {client}})
 	if err != nil {
 		return err
 	}
 	if len(f.Lost.Names) > 0 {
 		lost := f.Lost.Names[0].KnownAs
 		return &failure{
-			text: fmt.Sprintf("%s would have no working server without %s", lost, s.addresses[0].Address),
+			text: fmt.Sprintf("%s would have no working server without %s", lost, cmp.Or(s.colo, s.primary[0])),
 			do:   "give it a standby that works; see: leeward explain " + lost,
 		}
 	}
 
-	// The client's answers are not all that move, and the examples may be too few.
-	s.standby = slices.Clone(s.primary)
-	moved, standbys := []string{s.policy.Name}, map[string][]string{}
+	if s.colo != "" {
+		err = d.forecastColo(s, f)
+	} else {
+		err = d.forecastPrimary(s, f)
+	}
+
+	d.result.Standby = s.standby
+	for _, other := range s.others {
+		d.result.Others = append(d.result.Others, bare(other.name))
+	}
+	return err
+}
+
+// movedNames returns the steered names that move in a forecast. The client's answers are not all that move, and the
+// examples may be too few.
+func (s *site) movedNames(f *dnsserver.Forecast) []string {
+	moved := []string{s.policy.Name}
 	for _, a := range f.Client.Answers {
-		name := strings.ToLower(a.Name)
-		moved = util.AppendNew(moved, name)
-		standbys[name] = append(standbys[name], a.After...)
-		if name == s.policy.Name {
-			s.standby = slices.DeleteFunc(s.standby, func(old string) bool { return slices.Contains(a.Before, old) })
-			s.standby = append(s.standby, a.After...)
-		}
+		moved = util.AppendNew(moved, strings.ToLower(a.Name))
 	}
 	for _, change := range f.Changes {
 		for _, example := range change.Examples {
@@ -268,7 +322,21 @@ func (d *drill) forecast(s *site) error {
 			moved = util.AppendNew(moved, name)
 		}
 	}
-	d.result.Standby = s.standby
+	return moved
+}
+
+// forecastPrimary sets the standby, and the names that the drain of an address moves.
+func (d *drill) forecastPrimary(s *site, f *dnsserver.Forecast) error {
+	s.standby = slices.Clone(s.primary)
+	moved, standbys := s.movedNames(f), map[string][]string{}
+	for _, a := range f.Client.Answers {
+		name := strings.ToLower(a.Name)
+		standbys[name] = append(standbys[name], a.After...)
+		if name == s.policy.Name {
+			s.standby = slices.DeleteFunc(s.standby, func(old string) bool { return slices.Contains(a.Before, old) })
+			s.standby = append(s.standby, a.After...)
+		}
+	}
 
 	// The bare domain is often an ALIAS, which no forecast lists.
 	for _, name := range util.Unique(moved, []string{s.zone}) {
@@ -277,11 +345,8 @@ func (d *drill) forecast(s *site) error {
 			return err
 		}
 		if p != nil && slices.Contains(moved, p.Name) {
-			s.addMoved(name, *p, standbys[p.Name])
+			s.addMoved(name, *p, sharer{primary: s.primary[0], standby: standbys[p.Name]})
 		}
-	}
-	for _, other := range s.others {
-		d.result.Others = append(d.result.Others, bare(other.name))
 	}
 	return nil
 }
@@ -295,8 +360,8 @@ func (d *drill) policyOf(name string) (*dnsserver.ExplainedPolicy, error) {
 	return e.Policy, err
 }
 
-// addMoved records a name that the drain moves to some addresses.
-func (s *site) addMoved(name string, p dnsserver.ExplainedPolicy, standby []string) {
+// addMoved records a name that the drain moves. other has its addresses, and perhaps its page.
+func (s *site) addMoved(name string, p dnsserver.ExplainedPolicy, other sharer) {
 	if name == s.entry && !s.flattened {
 		name = s.public
 	} else if name == p.Name {
@@ -307,7 +372,8 @@ func (s *site) addMoved(name string, p dnsserver.ExplainedPolicy, standby []stri
 		s.manual = append(s.manual, bare(name))
 	}
 	if name != s.public {
-		s.others = append(s.others, sharer{name: name, check: p.Check, standby: standby})
+		other.name, other.check = name, cmp.Or(other.check, p.Check)
+		s.others = append(s.others, other)
 	}
 }
 

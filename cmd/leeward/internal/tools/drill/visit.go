@@ -23,6 +23,7 @@ const (
 // the site is checked over HTTP or has more names.
 type visit struct {
 	url      string
+	primary  string
 	standby  string
 	required bool // the standby must serve the page, even if the primary does not
 	quiet    bool // a success is not shown
@@ -37,7 +38,7 @@ func (d *drill) testPages(ctx context.Context, s *site) {
 	util.Concurrently(len(visits), visitsAtOnce, func(i int) {
 		v := &visits[i]
 		v.atStandby = d.request(ctx, v.url, v.standby)
-		v.atPrimary = d.request(ctx, v.url, s.addresses[0].Address)
+		v.atPrimary = d.request(ctx, v.url, v.primary)
 		if v.atStandby.IsPage() {
 			v.verdict = page.Compare(ctx, v.atPrimary, v.atStandby)
 		}
@@ -47,7 +48,7 @@ func (d *drill) testPages(ctx context.Context, s *site) {
 	}
 
 	for _, v := range visits {
-		if step := v.judge(); step.Level != "" {
+		if step := v.judge(s); step.Level != "" {
 			d.add(step.Level, step.Do, "%s", step.Text)
 		}
 	}
@@ -57,17 +58,19 @@ func (d *drill) testPages(ctx context.Context, s *site) {
 }
 
 func (d *drill) planVisits(s *site) (visits []visit) {
-	pages, given := pagesOf(s.public, s.policy.Check), ""
+	pages, given := pagesOf(s.public, cmp.Or(s.plan.Page, s.policy.Check)), ""
 	if u := d.Subject.page; u != nil {
 		given = withHost(*u, s.public)
 		pages = util.Unique([]string{given}, pages)
 	}
 	for _, a := range s.addresses {
-		if slices.Contains(s.primary, a.Address) {
+		isIdle := s.colo != "" && !slices.Contains(s.standby, a.Address)
+		if s.isPrimary(a.Address) || isIdle {
 			continue
 		}
 		for _, target := range pages {
-			visits = append(visits, visit{url: target, standby: a.Address, required: target == given})
+			v := visit{url: target, primary: s.primary[0], standby: a.Address, required: target == given}
+			visits = append(visits, v)
 		}
 	}
 
@@ -75,7 +78,7 @@ func (d *drill) planVisits(s *site) (visits []visit) {
 		host := cmp.Or(checkedHost(other.check), other.name)
 		for _, target := range util.Unique(pagesOf(other.name, other.check), pagesOf(host, other.check)) {
 			for _, standby := range util.Filter(other.standby, isAddress) {
-				visits = append(visits, visit{url: target, standby: standby, quiet: true})
+				visits = append(visits, visit{url: target, primary: other.primary, standby: standby, quiet: true})
 			}
 		}
 	}
@@ -122,34 +125,34 @@ func withHost(u url.URL, host string) string {
 //	fails                    does not answer either    none
 //	has an error status      has the same              none
 //	fails                    any other                 failed
-func (v *visit) judge() Step {
-	err := v.atStandby.Err
+func (v *visit) judge(s *site) Step {
+	standby, err := s.standbyLabel(v.standby), v.atStandby.Err
 	noRoute := errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL)
 	_, badCertificate := errors.AsType[*tls.CertificateVerificationError](err)
 	isAlike := v.atPrimary.Err != nil || v.atPrimary.Status == v.atStandby.Status
 
 	switch {
 	case v.verdict == page.StandbyLacksSite:
-		text := fmt.Sprintf("the standby %s lacks the site %s: %s", v.standby, v.url, page.Reason)
+		text := fmt.Sprintf("%s lacks the site %s: %s", standby, v.url, page.Reason)
 		return Step{Failed, text, page.Remedy}
 	case v.verdict == page.StandbyInDoubt:
-		text := fmt.Sprintf("the standby %s may lack the site %s: %s", v.standby, v.url, page.Reason)
+		text := fmt.Sprintf("%s may lack the site %s: %s", standby, v.url, page.Reason)
 		return Step{Warning, text, page.Remedy}
 	case v.atStandby.IsPage() && v.quiet:
 		return Step{}
 	case v.atStandby.IsPage():
-		return Step{OK, fmt.Sprintf("the standby %s serves %s", v.standby, v.url), ""}
+		return Step{OK, fmt.Sprintf("%s serves %s", standby, v.url), ""}
 	case noRoute:
 		text := fmt.Sprintf("%s is not tested at %s: this host has no route", v.url, v.standby)
 		return Step{Warning, text, otherHost}
 	case v.required:
 	case isAlike && badCertificate:
-		return Step{Warning, fmt.Sprintf("neither the primary nor %s serves %s: %v", v.standby, v.url, err), ""}
+		return Step{Warning, fmt.Sprintf("neither %s nor %s serves %s: %v", s.from(), v.standby, v.url, err), ""}
 	case isAlike:
 		return Step{}
 	}
 
-	text := fmt.Sprintf("the standby %s does not serve %s: %s", v.standby, v.url, v.atStandby)
+	text := fmt.Sprintf("%s does not serve %s: %s", standby, v.url, v.atStandby)
 	return Step{Failed, text, "repair the web server there; for certificates, see docs/guides/certificates.md"}
 }
 

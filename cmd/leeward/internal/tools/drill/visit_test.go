@@ -29,7 +29,7 @@ func TestJudgeVisit(t *testing.T) {
 		{badCertificate, served, false, Failed},
 	} {
 		v := visit{atStandby: c.standby, atPrimary: c.primary, required: c.required}
-		if got := v.judge().Level; got != c.want {
+		if got := v.judge(&site{}).Level; got != c.want {
 			t.Errorf("standby %s, primary %s, required %t: got %q, want %q",
 				c.standby, c.primary, c.required, got, c.want)
 		}
@@ -43,7 +43,7 @@ func TestJudgeDefaultPage(t *testing.T) {
 		page.PrimaryInDoubt:   "",
 	} {
 		v := visit{atStandby: page.Response{Status: 200}, verdict: verdict, quiet: true}
-		if got := v.judge().Level; got != want {
+		if got := v.judge(&site{}).Level; got != want {
 			t.Errorf("verdict %d: got %q, want %q", verdict, got, want)
 		}
 	}

@@ -25,14 +25,18 @@ type observer struct {
 	name  string // to ask for
 	ask   survey.Survey
 	only4 bool // ignore IPv6 addresses
+	isFar bool // it gets another colo, so any address will do
 
 	last    survey.Resolved
 	failure string        // of the first query that has failed
 	took    time.Duration // until it gave the awaited answer; 0: it has not yet
 }
 
+// goal reports whether an answer is the awaited one.
+type goal func(answer []netip.Addr) bool
+
 // look asks for the name, and records when the answer is first the awaited one.
-func (o *observer) look(ctx context.Context, awaited []string, since time.Time) {
+func (o *observer) look(ctx context.Context, awaited goal, since time.Time) {
 	answer := o.ask.Resolve(ctx, o.name)
 	if ctx.Err() != nil {
 		return
@@ -44,7 +48,7 @@ func (o *observer) look(ctx context.Context, awaited []string, since time.Time) 
 	o.last = answer
 	switch {
 	case answer.Err == "" && len(answer.Addrs) > 0:
-		if o.took == 0 && sameAddresses(answer.Addrs, awaited) {
+		if o.took == 0 && (o.isFar || awaited(answer.Addrs)) {
 			o.took = time.Since(since)
 		}
 	case o.failure == "" && answer.Err != "":
@@ -70,6 +74,12 @@ func (d *drill) failOver(ctx context.Context, s *site) error {
 	}
 
 	w := newWatch(d, s)
+	if s.colo != "" {
+		if err := w.testViewpoint(ctx); err != nil {
+			return err
+		}
+		w.announceMoves()
+	}
 	w.announce()
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -78,7 +88,7 @@ func (d *drill) failOver(ctx context.Context, s *site) error {
 	request := api.DrainRequest{Target: string(s.place()), By: d.By, Reason: api.DrillReason, For: d.For.String()}
 	drained, err := d.Client.Drain(request)
 	if err != nil {
-		return fmt.Errorf("cannot drain the primary: %w", err)
+		return fmt.Errorf("cannot drain %s: %w", s.from(), err)
 	}
 	w.drain = drained.Override
 	d.result.Drained = true
@@ -100,7 +110,7 @@ func tooShort(s *site, least time.Duration) error {
 }
 
 func newWatch(d *drill, s *site) *watch {
-	resolver := &observer{label: "the resolver", name: s.public, ask: d.Survey}
+	resolver := &observer{label: "the resolver", name: s.public, ask: d.Survey, isFar: s.farResolver}
 	w := &watch{drill: d, site: s, resolver: resolver, observers: []*observer{resolver}}
 
 	is6 := func(address string) bool { return parseAddress(address).Is6() }
@@ -108,9 +118,29 @@ func newWatch(d *drill, s *site) *watch {
 	for _, server := range s.nameServers {
 		o := &observer{label: server.label, name: s.policy.Name, ask: d.Survey, only4: only4}
 		o.ask.Resolvers = []netip.AddrPort{server.addr}
+		if subnet, err := netip.ParsePrefix(s.plan.Client); err == nil {
+			o.ask.Subnet = subnet
+		}
 		w.observers = append(w.observers, o)
 	}
 	return w
+}
+
+func (w *watch) nameServers() []*observer { return w.observers[1:] }
+
+// timed returns who shows the change, and after which time; 0: not yet.
+func (w *watch) timed() (who string, took time.Duration) {
+	if !w.resolver.isFar {
+		return w.resolver.label, w.resolver.took
+	}
+
+	for _, o := range w.nameServers() {
+		if o.took == 0 {
+			return "", 0
+		}
+		took = max(took, o.took)
+	}
+	return "each name server", took
 }
 
 func (w *watch) announce() {
@@ -125,8 +155,12 @@ func (w *watch) announce() {
 	if len(w.result.Others) > 0 {
 		others = " So will those of " + util.FirstFew(w.result.Others, mostListed, " and ") + "."
 	}
-	w.add(Notice, "", "For %s, real visitors of %s will now use the standby %s.%s Ctrl-C ends that at once.",
-		util.FormatDuration(w.For), bare(s.public), list(s.standby), others)
+	change := "use the standby " + list(s.standby)
+	if s.colo != "" {
+		change = "leave " + s.colo
+	}
+	w.add(Notice, "", "For %s, real visitors of %s will now %s.%s Ctrl-C ends that at once.",
+		util.FormatDuration(w.For), bare(s.public), change, others)
 }
 
 // awaitMove watches the answers until the drain has expired. It returns an error if the drill must end before.
@@ -138,14 +172,14 @@ func (w *watch) awaitMove(ctx context.Context) error {
 			return err
 		}
 		if expired {
-			w.report("the standby")
+			w.report(w.site.to())
 			return nil
 		}
 
-		w.look(ctx, w.site.standby, began)
-		if w.resolver.took > 0 && w.result.Moved == "" {
-			w.result.Moved = util.Seconds(w.resolver.took)
-			w.add(OK, "", "the resolver gives the standby after %s", w.result.Moved)
+		w.look(ctx, w.site.hasMoved, began)
+		if who, took := w.timed(); took > 0 && w.result.Moved == "" {
+			w.result.Moved = util.Seconds(took)
+			w.add(OK, "", "%s gives %s after %s", who, w.site.to(), w.result.Moved)
 		}
 	}
 	return ctx.Err()
@@ -155,7 +189,7 @@ func (w *watch) awaitMove(ctx context.Context) error {
 func (w *watch) awaitReturn(ctx context.Context) error {
 	ended := time.Now()
 	allBack := func() bool {
-		w.look(ctx, w.site.primary, ended)
+		w.look(ctx, w.site.isBack, ended)
 		return !slices.ContainsFunc(w.observers, func(o *observer) bool { return o.took == 0 })
 	}
 	util.Poll(ctx, time.Duration(w.site.ttl)*time.Second+returnMargin, lookEvery, allBack)
@@ -166,16 +200,16 @@ func (w *watch) awaitReturn(ctx context.Context) error {
 		return err
 	}
 
-	if w.resolver.took > 0 && w.result.Moved != "" {
-		w.result.Returned = util.Seconds(w.resolver.took)
-		w.add(OK, "", "the resolver gives the primary again %s after the drain", w.result.Returned)
+	if who, took := w.timed(); took > 0 && w.result.Moved != "" {
+		w.result.Returned = util.Seconds(took)
+		w.add(OK, "", "%s gives %s again %s after the drain", who, w.site.from(), w.result.Returned)
 	}
-	w.report("the primary")
+	w.report(w.site.from())
 	return nil
 }
 
 // look asks the resolver, and the name servers that have not given the awaited answer yet.
-func (w *watch) look(ctx context.Context, awaited []string, since time.Time) {
+func (w *watch) look(ctx context.Context, awaited goal, since time.Time) {
 	asked := util.Filter(w.observers, func(o *observer) bool { return o == w.resolver || o.took == 0 })
 	util.Concurrently(len(asked), len(asked), func(i int) { asked[i].look(ctx, awaited, since) })
 }
@@ -224,13 +258,25 @@ func (w *watch) guard() (expired bool, err error) {
 
 // outageOf returns an error if one of some addresses of the site is not in service now.
 func (w *watch) outageOf(addresses []string) error {
-	now := &site{public: w.site.public}
-	if err := w.readPolicy(now, w.site.entry); err != nil {
+	now, err := w.siteNow()
+	if err != nil {
 		return err
 	}
 
 	isMeant := func(a dnsserver.ExplainedAddress) bool { return slices.Contains(addresses, a.Address) }
 	return now.outage(util.Filter(now.addresses, isMeant))
+}
+
+// siteNow returns a site with the present verdicts on the addresses.
+func (w *watch) siteNow() (*site, error) {
+	now := &site{public: w.site.public, colo: w.site.colo}
+	if now.colo == "" {
+		return now, w.readPolicy(now, w.site.entry)
+	}
+
+	plan, err := w.Client.PlanDrill(w.site.entry, "")
+	now.plan, now.addresses = plan, util.Map(plan.Servers, addressOf)
+	return now, err
 }
 
 // isOwn reports whether a drain is the one of this drill.
