@@ -55,15 +55,17 @@ type Node struct {
 	inquiries     *acceptor
 	removed       removedServers
 	holdsKey      atomic.Bool // see SetRemoved
-	callbacks     sync.Map    // *acceptor, by memberAddr; see DialDNS
-	ledger        *ledgerSync
-	bulletins     *bulletins
-	sumsOut       chan [][]byte             // one slot
-	sumsIn        atomic.Pointer[chan Sums] // nil: nobody has called Sums
-	refused       refusals
-	dropped       atomic.Uint64
-	listenFault   atomic.Pointer[error] // why gossip has no sockets; nil: it has
-	otherKeys     sync.Map              // time.Time of the last join, by netip.AddrPort of a peer that refused the key
+
+	peers       atomic.Pointer[[]string] // see SetPeers
+	callbacks   sync.Map                 // *acceptor, by memberAddr; see DialDNS
+	ledger      *ledgerSync
+	bulletins   *bulletins
+	sumsOut     chan [][]byte             // one slot
+	sumsIn      atomic.Pointer[chan Sums] // nil: nobody has called Sums
+	refused     refusals
+	dropped     atomic.Uint64
+	listenFault atomic.Pointer[error] // why gossip has no sockets; nil: it has
+	otherKeys   sync.Map              // time.Time of the last join, by netip.AddrPort of a peer that refused the key
 }
 
 // New checks the options and returns a node. It opens no socket.
@@ -96,6 +98,7 @@ func New(o Options) (*Node, error) {
 		bulletins:     newBulletins(o.Name),
 		sumsOut:       make(chan [][]byte, 1),
 	}
+	n.peers.Store(&o.Join)
 
 	if err := errors.Join(n.facts.resume(o.Resume.State, o.Now()), n.bulletins.resume(o.Resume.Bulletin)); err != nil {
 		n.logger.Warn("cannot read the state of the previous process: starting without its votes", "error", err)
@@ -444,7 +447,11 @@ func (o *Options) check() error {
 		return err
 	}
 
-	for _, peer := range o.Join {
+	return checkPeers(o.Join)
+}
+
+func checkPeers(peers []string) error {
+	for _, peer := range peers {
 		if _, _, err := splitPeer(peer); err != nil {
 			return err
 		}

@@ -91,7 +91,7 @@ func (n *Node) beatIfReady() {
 
 // rotateKey switches to the next key once all other members have it.
 func (n *Node) rotateKey(now time.Time) {
-	if !n.holdsKey.Load() && n.facts.canUseNextKey(len(n.options.Join) > 0, now) && n.keys.useNext() {
+	if !n.holdsKey.Load() && n.facts.canUseNextKey(len(*n.peers.Load()) > 0, now) && n.keys.useNext() {
 		n.logger.Info("all members have the next gossip key: now encrypting with it", "in_use", n.Keys().InUse)
 		n.beatIfReady()
 	}

@@ -37,6 +37,17 @@ func (e *KeyError) Error() string {
 		strings.Join(e.Peers, ", "))
 }
 
+// SetPeers replaces Options.Join, and joins the new peers. Members stay, even if the list lacks them.
+func (n *Node) SetPeers(peers []string) error {
+	if err := checkPeers(peers); err != nil {
+		return err
+	}
+	if old := n.peers.Swap(new(slices.Clone(peers))); !slices.Equal(*old, peers) {
+		util.Signal(n.rejoin)
+	}
+	return nil
+}
+
 // joiner joins all peers at the start, and later regularly joins peers that are not members. Otherwise a network
 // partition would last forever, because memberlist forgets dead nodes.
 type joiner struct {
@@ -287,8 +298,8 @@ func (j *joiner) resolve(ctx context.Context) []netip.AddrPort {
 	defer cancel()
 
 	var peers []netip.AddrPort
-	for _, peer := range j.options.Join {
-		host, port, _ := splitPeer(peer) // cannot fail: New() has checked each peer
+	for _, peer := range *j.peers.Load() {
+		host, port, _ := splitPeer(peer) // cannot fail: each peer was checked
 		if addr, err := netip.ParseAddr(host); err == nil {
 			peers = append(peers, netip.AddrPortFrom(addr.Unmap(), port))
 			continue

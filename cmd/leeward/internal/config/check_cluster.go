@@ -320,6 +320,14 @@ func (c *Config) IsListed() bool {
 		slices.ContainsFunc(c.Cluster.Nodes, func(n ListedNode) bool { return n.Name == c.Node.Name })
 }
 
+// Entries returns cluster.nodes. c may be nil.
+func (c *Cluster) Entries() []ListedNode {
+	if c == nil {
+		return nil
+	}
+	return c.Nodes
+}
+
 // NodeAt returns the entry of cluster.nodes that has an address.
 func (c *Cluster) NodeAt(a netip.Addr) (ListedNode, bool) {
 	for _, n := range c.Nodes {

@@ -240,7 +240,7 @@ func nodeStates(members []cluster.Member, node string, at situation) (list []can
 // withUnheard adds the listed nodes as dead members if this node once heard others, but none since its start.
 func (r *Recorder) withUnheard(members []cluster.Member) []cluster.Member {
 	if len(members) == 1 && r.opts.Setup.Is(state.Joined, state.Done) {
-		for _, n := range r.opts.Listed.Nodes { // nodeStates skips this node
+		for _, n := range r.opts.Listed().Entries() { // nodeStates skips this node
 			if r.opts.Explained != nil && r.opts.Explained(n.Name) {
 				continue
 			}

@@ -31,9 +31,9 @@ type Options struct {
 	Node      string // name of the node
 	Clustered bool   // there can be other nodes
 	Cluster   *cluster.Node
-	Listed    *config.Cluster
-	Setup     *state.Setup          // may be nil
-	Effects   func() *effect.Report // what clients feel now; nil: not known
+	Listed    func() *config.Cluster // the settings in force, or nil
+	Setup     *state.Setup           // may be nil
+	Effects   func() *effect.Report  // what clients feel now; nil: not known
 
 	// Shifts says where the clients of a view went since some earlier verdicts. It may be nil.
 	Shifts func(view *dnsserver.View, before *steering.Verdicts) []shift.Shift
@@ -90,6 +90,10 @@ type Recorder struct {
 
 // New returns a Recorder without incidents.
 func New(o Options) *Recorder {
+	if o.Listed == nil {
+		o.Listed = func() *config.Cluster { return nil }
+	}
+
 	r := &Recorder{opts: o, started: time.Now(), snapshots: make(chan Snapshot, 1), watchers: map[chan struct{}]struct{}{},
 		pages: pages{}, writer: pageWriter{node: o.Node}, reporter: newReporter(o.Node)}
 	r.log.Store(incident.Fold(nil))
@@ -180,7 +184,7 @@ func (r *Recorder) report(ctx context.Context, s *Snapshot) {
 	list = append(list, overrides(drains, s.View.Network, log, r.opts.Node, node.Time())...)
 	if !r.opts.Clustered || s.At.Sub(r.started) > recentWindow { // just after the start, a missing node may only be late
 		list = append(list, formerMembers(log.BadNodes(), members)...)
-		list = append(list, removedNodes(members, r.opts.Listed, r.opts.Node, at)...)
+		list = append(list, removedNodes(members, r.opts.Listed(), r.opts.Node, at)...)
 	}
 	list = append(list, r.zones.candidates(s, log, r.opts)...)
 	list = append(list, r.agreementReport(log, at.ahead)...)

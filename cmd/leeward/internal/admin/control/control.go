@@ -197,10 +197,7 @@ func (c *Control) WeakPoints(ctx context.Context) (api.WeakPoints, error) {
 
 // listedNodes returns the entries of cluster.nodes that are in force.
 func (c *Control) listedNodes() []config.ListedNode {
-	if cl := c.Settings.InForce().Config.Cluster; cl != nil {
-		return cl.Nodes
-	}
-	return nil
+	return c.Settings.InForce().Config.Cluster.Entries()
 }
 
 // nodesOf returns the members, and the nodes of cluster.nodes that have not joined.

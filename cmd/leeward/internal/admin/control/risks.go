@@ -134,7 +134,7 @@ func (c *Control) memberProblems(f *api.Findings) {
 
 // explainsAllPeers reports whether a risk says of each other listed node why it is not heard.
 func (c *Control) explainsAllPeers() bool {
-	nodes := c.Config.Cluster.Nodes
+	nodes := c.listedNodes()
 	isExplained := func(n config.ListedNode) bool {
 		return n.Name == c.Config.Node.Name || c.Membership.Explains(n.Name)
 	}

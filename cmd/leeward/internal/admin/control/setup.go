@@ -51,8 +51,8 @@ func nowLive(zone, site string, tested time.Time) setupStep {
 
 // setupProblems adds the next step after leeward init, and warns of what makes a set-up unsafe.
 func (c *Control) setupProblems(f *api.Findings, level string) {
-	cl := c.Config.Cluster
-	if c.Waiting() {
+	cl := c.Settings.InForce().Config.Cluster
+	if c.Waiting() && len(cl.Entries()) > 1 {
 		f.Add(trouble.AwaitsJoin, cl.Nodes[1].Name, "waiting for %s to join", cl.Nodes[1].Name).
 			Do("open port %d (UDP and TCP) between the nodes, and run on %s: %s", cl.Listen.Port(), cl.Nodes[1].Name,
 				supervisor.Here().Join)
@@ -171,7 +171,7 @@ func siteOf(set *zones.Set) (zone, site, target string) {
 
 // addressesOf returns the addresses of the node after which leeward init has named a name server.
 func (c *Control) addressesOf(host string) []netip.Addr {
-	return delegations.AddressesFor(host, c.Config.Cluster.Nodes)
+	return delegations.AddressesFor(host, c.listedNodes())
 }
 
 func addressRecords(host string, addrs []netip.Addr) (lines string) {

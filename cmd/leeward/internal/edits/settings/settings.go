@@ -70,6 +70,11 @@ func (s *Settings) SameNetwork(other *Settings) bool {
 	return other.Network != nil && s.Network.Digest() == other.Network.Digest()
 }
 
+// SameNodes reports whether both settings have the same cluster.nodes.
+func (s *Settings) SameNodes(other *Settings) bool {
+	return reflect.DeepEqual(s.Config.Cluster.Entries(), other.Config.Cluster.Entries())
+}
+
 // Policy returns how a node with these settings treats edits.
 func (s *Settings) Policy() rollout.Policy {
 	cfg := s.Config
@@ -113,7 +118,7 @@ func NeedRestart(started, now *config.Config) []string {
 		{"zones.files", started.Zones.Files, now.Zones.Files},
 		{"zones.serial", started.Zones.Serial, now.Zones.Serial},
 		{"zones.verify", started.Zones.Verify, now.Zones.Verify},
-		{"cluster", fixedPart(started.Cluster), fixedPart(now.Cluster)},
+		{"cluster", fixedPart(started), fixedPart(now)},
 		{"admin (where it listens)", adminSockets(started.Admin), adminSockets(now.Admin)},
 		{"status_page.listen", started.StatusPage.Listen, now.StatusPage.Listen},
 		{"beacon.listen", started.WrittenBeacon.Listen, now.WrittenBeacon.Listen},
@@ -129,8 +134,10 @@ func NeedRestart(started, now *config.Config) []string {
 }
 
 // fixedPart returns the settings of a cluster that cannot change without a restart. Those that can are the
-// contents of its key files, the first token, which nodes vote, and whether it shares its settings.
-func fixedPart(c *config.Cluster) any {
+// contents of its key files, the first token, which nodes vote, whether it shares its settings, and which other nodes
+// there are. A node without any starts differently.
+func fixedPart(cfg *config.Config) any {
+	c := cfg.Cluster
 	if c == nil {
 		return nil
 	}
@@ -143,7 +150,11 @@ func fixedPart(c *config.Cluster) any {
 	if len(bare.Voters) > 0 {
 		bare.Voters = []string{} // not nil, because adding or removing the list needs a restart
 	}
-	return bare
+
+	bare.Join = nil
+	bare.Nodes = util.Filter(c.Nodes, func(n config.ListedNode) bool { return n.Name == cfg.Node.Name })
+	hasList := len(c.Nodes) > 0
+	return [...]any{bare, hasList, c.HasPeers()}
 }
 
 // adminSockets returns the settings of the admin API that need a restart.

@@ -44,7 +44,7 @@ type Options struct {
 	OfCustomer func(zones.Name) bool
 	Nodes      func() []Node
 	IsNotified func(netip.AddrPort) bool // a server is in zones.notify
-	Cluster    *config.Cluster           // may be nil
+	Cluster    func() *config.Cluster    // the settings in force, or nil
 
 	Resolvers func() []netip.AddrPort // without any, nothing is tested
 	Permits   func(netip.Addr) bool   // the guard of probes
@@ -91,7 +91,7 @@ func NewMonitor(o Options) *Monitor {
 		memory:     kept,
 		results:    map[subject]*result{},
 		untested:   map[subject]string{},
-		isFromInit: o.Cluster.IsFromInit(),
+		isFromInit: o.Cluster().IsFromInit(),
 	}
 	m.summary.Store(&summary{})
 	return m
@@ -278,9 +278,7 @@ func (m *Monitor) test(ctx context.Context, c *client, p *plan, s subject, fresh
 	t.wasLive = m.hasBeenLive
 	t.node, t.asksAll = m.opts.Node, slices.Contains(p.urgent, s)
 	t.wasRight, t.isNotified = m.wasRight, m.opts.IsNotified
-	if m.opts.Cluster != nil {
-		t.listed = m.opts.Cluster.Nodes
-	}
+	t.listed = m.opts.Cluster().Entries()
 
 	m.mu.Lock()
 	t.before = m.results[s]

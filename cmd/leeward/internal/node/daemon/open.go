@@ -371,7 +371,7 @@ func (d *Daemon) connectZones(sources *served.Sources) {
 		By:       challenges.By,
 		Orders:   &d.orders,
 		Joined:   func() bool { return hasKeyStates(d.node) },
-		Peers:    func() []string { return derive.PeerHosts(d.opts.Config) },
+		Peers:    func() []string { return derive.PeerHosts(d.config()) },
 		Notified: func() []transfer.Target { return derive.NotifyTargets(d.config(), d.zones.Private()) },
 		LookUp: func(ctx context.Context, host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -450,7 +450,7 @@ func (d *Daemon) connectRisks() {
 		OfCustomer: func(name zones.Name) bool { return d.control.OfCustomer(name) },
 		Nodes:      func() []delegations.Node { return d.control.Nodes() },
 		IsNotified: isNotified,
-		Cluster:    d.opts.Config.Cluster,
+		Cluster:    func() *config.Cluster { return d.config().Cluster },
 		Resolvers:  resolvers,
 		Permits:    func(addr netip.Addr) bool { return d.inForce.Load().Network.Permits(addr) },
 		Troubled:   func() map[string][]string { return d.incidents.Troubled() },
@@ -471,7 +471,7 @@ func (d *Daemon) connectAdmin() {
 		Clustered: cfg.Cluster != nil && len(cfg.Cluster.Nodes) != 1,
 		Cluster:   d.node,
 		Effects:   func() *effect.Report { return d.control.Effects() },
-		Listed:    cfg.Cluster,
+		Listed:    func() *config.Cluster { return d.config().Cluster },
 		Setup:     &d.setup,
 		LockedOut: d.membership.IsLockedOut,
 		Explained: d.membership.Explains,

@@ -523,6 +523,11 @@ func (d *Daemon) apply(next *settings.Settings) error {
 			return err
 		}
 	}
+	if started.Cluster != nil && cfg.Cluster != nil {
+		if err := d.node.SetPeers(cfg.Cluster.Join); err != nil {
+			return fmt.Errorf("cluster.join: %w", err)
+		}
+	}
 	if started.Cluster != nil && len(started.Cluster.Voters) > 0 && cfg.Cluster != nil && len(cfg.Cluster.Voters) > 0 {
 		if err := d.dynamic.SetVoters(cfg.Cluster.Voters); err != nil {
 			return fmt.Errorf("cluster.voters: %w", err)
@@ -548,7 +553,9 @@ func (d *Daemon) limit(next *settings.Settings) error {
 func (d *Daemon) install(next *settings.Settings) {
 	old := d.inForce.Load()
 	d.health.Configure(next)
-	if !next.SameNetwork(old) { // also if a new client map has moved a colo
+
+	// A new client map can move a colo, and the list of nodes tells which addresses are one server.
+	if !next.SameNetwork(old) || !next.SameNodes(old) {
 		d.zones.Resteer(next.Network)
 	}
 

@@ -62,9 +62,8 @@ func (r *removal) keyring(host string) config.Keyring {
 	return state.Directory(cfg.State.Directory).Keyring(cfg.Cluster)
 }
 
-// install gives a host a configuration and keys, and a new process.
+// install gives a host a configuration and keys. It gets a new process only if a reload is not enough.
 func (r *removal) install(host, text string, keys config.Keyring) {
-	r.halt(host, false)
 	r.write(host, "leeward.yaml", text)
 	names, texts := keys.Texts("gossip.key")
 	for i, name := range names {
@@ -73,6 +72,15 @@ func (r *removal) install(host, text string, keys config.Keyring) {
 			r.must(os.Remove(filepath.Join(r.dir, host, name)))
 		}
 	}
+
+	if n := r.nodes[host]; n.serves() {
+		_, err := n.daemon.Reload(api.ReloadRequest{ConfigToo: true})
+		r.must(err)
+		if !n.daemon.settings.Outdated() {
+			return
+		}
+	}
+	r.halt(host, false)
 	r.start(host, false)
 }
 

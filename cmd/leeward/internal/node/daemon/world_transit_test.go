@@ -3,6 +3,8 @@ package daemon
 import (
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -307,4 +309,29 @@ func TestWorldsOfInitWithColos(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The new node lists no peers, so the others must find it by their new list.
+func TestWorldAddsANodeWithoutRestarts(t *testing.T) {
+	inJob(t, "url", "a1 b1 c1", func(j *job) {
+		j.setup.nodes = "abcd"
+		j.add("d1")
+		j.expectMessages(6 * time.Minute)
+		j.sync("bc")
+
+		j.must(os.CopyFS(filepath.Join(j.dir, "d"), os.DirFS(filepath.Join(j.dir, "a"))))
+		j.must(os.RemoveAll(filepath.Join(j.dir, "d", "state")))
+		text, err := os.ReadFile(filepath.Join(j.dir, "d", "leeward.yaml"))
+		j.must(err)
+		j.write("d", "leeward.yaml", edited(string(text), "key_file:", `join: ["100.68.0.10:7946"], key_file:`))
+		j.nodes["d"] = &node{host: "d", stops: 1}
+		j.start("d", false)
+
+		j.expectMessages(usualRamp + 20*time.Second)
+		j.expectShares(time.Second, map[string]int{"d1": 100})
+		j.expectDone()
+		if got := livingNodes(j.nodes["d"].daemon.node); len(got) != 4 {
+			j.t.Errorf("the new node knows %v", got)
+		}
+	})
 }
