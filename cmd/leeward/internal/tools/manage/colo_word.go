@@ -1,12 +1,14 @@
 package manage
 
 import (
+	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/edits/clientmap"
+	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
@@ -112,11 +114,11 @@ func (c givenColo) review(next *config.Config) error {
 		return nil
 	}
 
-	clients, err := clientmap.New(next, clientmap.Options{})
+	loaded, err := settings.Load(next, clientmap.Options{}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
-	regions, _ := clients.Regions()
+	regions, _ := loaded.Clients.Regions()
 	locations, _ := regions.Colos()
 
 	var colos []setup.Colo
