@@ -101,7 +101,8 @@ func (h Installer) Start(ctx context.Context, copied bool) error {
 	}
 	if len(r.waiting) > 0 && failsMissingNames(ctx, cfg, status) {
 		r.text += fmt.Sprintf("warning: missing names and types get SERVFAIL until this host hears from %s. "+
-			"Only in a new cluster: leeward recover --new\n", strings.Join(r.waiting, ", "))
+			"Run leeward join there. To go on without that, and only in a new cluster: leeward recover --new\n",
+			strings.Join(r.waiting, ", "))
 	}
 	err = cmp.Or(testFromOutside(ctx, cfg, status, &r), h.testNotifications(server, &r))
 	h.Result.Failed, h.Result.Waiting = h.Result.Failed || r.failed, util.NotNil(r.waiting)
@@ -289,7 +290,11 @@ func (h Installer) test(ctx context.Context, cfg *config.Config, status api.Stat
 	}
 	for _, s := range status.Services {
 		check, _, _ := strings.Cut(s.Check, " ") // without its settings
-		r.add(s.Measured == steering.Up, "%s at %s: %s", check, s.Address, s.Reason)
+		if s.Measured == steering.Up && s.Colo != "" { // its reason only counts votes by provider
+			r.add(true, "%s at %s, in %s", check, s.Address, s.Colo)
+		} else {
+			r.add(s.Measured == steering.Up, "%s at %s: %s", check, s.Address, s.Reason)
+		}
 	}
 	for _, f := range status.Findings {
 		if f.Code == trouble.Redirect && f.Level != api.LevelNote {
