@@ -51,11 +51,32 @@ func (c *check) checkSteered(s *zones.RRset) {
 		}
 	}
 
+	if c.isNameServer(served) {
+		return
+	}
+
 	c.families(s, reach)
 	if reach.Policy() != nil {
 		return // the policy chooses the colos
 	}
 	c.steeredSets = append(c.steeredSets, steeredRRset{s, c.colosOf(reach)})
+}
+
+// isNameServer reports whether an RRset has only the addresses of one of the zone's name servers. These need no
+// failover, because resolvers ask the next. The apex is a site in any case, and so is a name with a check.
+func (c *check) isNameServer(served *zones.RRset) bool {
+	servers, reach := c.zone.SetAt(c.zone.Origin(), dns.TypeNS), served.Reach()
+	hasCheck := reach != nil && reach.Policy() != nil && reach.Policy().Check != ""
+	if servers == nil || hasCheck || served.Owner.Lower() == c.zone.Origin() {
+		return false
+	}
+
+	for rdata := range servers.All() {
+		if zones.Name(rdata).Lower() == served.Owner.Lower() {
+			return true
+		}
+	}
+	return false
 }
 
 func outsideRule(advice string) rule {
@@ -66,7 +87,7 @@ func outsideRule(advice string) rule {
 // checkUnsteered reports an RRset that is served as written, because only one of its servers is in an uplink.
 func (c *check) checkUnsteered(s *zones.RRset) {
 	served := c.servedRRset(s.Owner, s.Type)
-	if served == nil || served.Reach() != nil || c.isExempt(s.Owner) {
+	if served == nil || served.Reach() != nil || c.isExempt(s.Owner) || c.isNameServer(served) {
 		return
 	}
 
