@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -538,6 +539,8 @@ type Warning struct {
 	Text   string
 	Strict bool // BIND, Knot or NSD rejects the file because of this problem
 	Idle   bool // the warning is about a policy without effect; package lint has a more exact check for this
+
+	outside netip.Addr // the warning is that this address is in no uplink
 }
 
 // String returns the position of the warning, if it has one, and its text.

@@ -147,8 +147,8 @@ func (c *collector) checkSteered(zone *Zone, s *RRset) {
 		if zone.network.UplinkOf(addr) != steering.NoUplink {
 			continue // the address is in a colo that the policy excludes
 		}
-		c.warn(c.positionOf(s), "%q: %s is in no uplink and never used, because the other addresses are steered",
-			s.Owner.relative(c.origin), addr)
+		const text = "%q: %s is in no uplink and never used, because the other addresses are steered"
+		c.addWarning(c.positionOf(s), Warning{outside: addr}, text, []any{s.Owner.relative(c.origin), addr})
 	}
 }
 

@@ -162,6 +162,7 @@ func (s *Store) Resteer(network *steering.Network) {
 				st.saved = st.zone
 			}
 			st.checkPolicies(network)
+			st.dropSolvedWarnings(network)
 		}
 	}
 

@@ -427,6 +427,14 @@ func (st *state) checkPolicies(n *steering.Network) {
 	}
 }
 
+// dropSolvedWarnings removes the warnings about addresses that a new network has in an uplink. n may be nil.
+func (st *state) dropSolvedWarnings(n *steering.Network) {
+	remains := func(w Warning) bool {
+		return !w.outside.IsValid() || (n != nil && n.UplinkOf(w.outside) == steering.NoUplink)
+	}
+	st.setWarnings(util.Filter(st.warnings(), remains))
+}
+
 // logOutcome logs the problems of an outcome. If changed is true, it also logs the version that went into service.
 func (s *Store) logOutcome(o Outcome, changed bool) {
 	s.logProblems(o)

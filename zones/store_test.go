@@ -3,12 +3,15 @@ package zones
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"leeward/steering"
 )
 
 func TestLoadReadsADirectory(t *testing.T) {
@@ -159,6 +162,25 @@ func TestResteerKeepsServing(t *testing.T) {
 	store.Load(false)
 	if status := slices.Collect(store.Status())[0]; status.Steered != 2 {
 		t.Errorf("%d steered after the next load, want 2", status.Steered)
+	}
+}
+
+func TestNewPrefixEndsItsWarning(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "a.zone"), zoneText(7, 1)+"www A 198.51.100.1\n A 203.0.113.1\n A 203.0.113.2\n")
+	store := NewStore(Config{Directory: dir, Network: testNetwork(t)})
+	store.Load(false)
+
+	added := []netip.Prefix{netip.MustParsePrefix("203.0.113.1/32")}
+	uplink := steering.Uplink{Upstreams: []string{"x"}, Prefixes: added}
+	colos := append(testNetwork(t).Colos(), steering.Colo{Name: "new", Uplinks: []steering.Uplink{uplink}})
+	wider, err := steering.NewNetwork(colos, steering.Check{})
+	do(t, err)
+	store.Resteer(wider)
+
+	got := fmt.Sprint(slices.Collect(store.Status())[0].Warnings)
+	if strings.Contains(got, "203.0.113.1") || !strings.Contains(got, "203.0.113.2 is in no uplink") {
+		t.Errorf("warnings: %s", got)
 	}
 }
 
