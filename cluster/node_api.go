@@ -153,8 +153,8 @@ func (n *Node) SetLosses(l steering.Losses) {
 // The caller should store the list, and pass it in Options at the next start.
 func (n *Node) Overrides() []steering.Override { return slices.Clone(n.facts.listOverrides(n.now())) }
 
-// Override issues an override: it sets Version and Issuer, and sends the override to all members. The error says why
-// the override is invalid.
+// Override issues an override: it raises Version, sets Issuer, and sends the override to all members. The error says
+// why the override is invalid.
 func (n *Node) Override(o steering.Override) error {
 	o, err := n.facts.issueOverride(o, n.now())
 	if err != nil {

@@ -393,6 +393,10 @@ func (s *overrides) issue(o steering.Override, issuer string, now time.Time) (st
 	if err != nil {
 		return o, err
 	}
+	if len(o.Stored().Reason) > maxReason {
+		o.Anchor = "" // the reason may use all the space
+	}
+
 	old, ok := s.byPlace[place]
 	switch {
 	case o.Action != steering.Drain && o.Action != steering.Undrain:
@@ -415,7 +419,7 @@ func (s *overrides) issue(o steering.Override, issuer string, now time.Time) (st
 
 	// The version also depends on the clock, because this node may have missed a newer override, or removed an expired
 	// one.
-	o.Version = max(old.Version+1, uint64(max(now.Unix(), 0)))
+	o.Version = max(old.Version+1, uint64(max(now.Unix(), 0)), min(o.Version, maxRevision))
 	o.Place, o.Issuer = place, issuer
 	if o.Issued.IsZero() {
 		o.Issued = now

@@ -168,7 +168,7 @@ func byFamily(targets []Target) (of [families][]Target) {
 
 // verdictOn returns the verdict on an uplink of n, or nil. v may belong to another network.
 func (v *Verdicts) verdictOn(n *Network, u UplinkIndex) *Verdict {
-	if v == nil {
+	if v == nil || v.network == nil {
 		return nil
 	}
 	if v.network == n {
@@ -179,6 +179,9 @@ func (v *Verdicts) verdictOn(n *Network, u UplinkIndex) *Verdict {
 		if v.network.placeOf(UplinkIndex(i)) == n.placeOf(u) {
 			return &v.Uplinks[i]
 		}
+	}
+	if renamed := v.network.uplinksWith(n.ColoName(u), n.uplinks[u].marks()); len(renamed) == 1 {
+		return &v.Uplinks[renamed[0]]
 	}
 	return nil
 }

@@ -35,7 +35,25 @@ func (in *input) inheritedVerdicts() map[TargetID]*Verdict {
 			}
 		}
 	}
+	in.inheritInRenamedUplinks(heirs)
 	return heirs
+}
+
+// inheritInRenamedUplinks adds the failures of services that have a new ID only because their upstreams were edited.
+func (in *input) inheritInRenamedUplinks(heirs map[TargetID]*Verdict) {
+	for i := range in.Before.Services {
+		old := &in.Before.Services[i]
+		if old.Measured != Down || in.index.roster.find(old.ID) != nil {
+			continue
+		}
+
+		for _, s := range in.index.roster.with(old.endpoint()) {
+			isRenamed := in.network.placeOf(s.Uplink) != in.Before.network.placeOf(old.Uplink)
+			if isRenamed && s.Check == old.Check && in.Before.OfService(s.ID) == nil {
+				heirs[s.ID] = old.inheritance(in.Now)
+			}
+		}
+	}
 }
 
 // inheritance returns the part of a verdict that a new check gets.

@@ -306,6 +306,9 @@ type Override struct {
 	Issuer  string    // node that accepted the command; breaks ties between equal versions
 
 	Degrees `json:"-"` // see Stored
+
+	Anchor    string `json:"-"` // of an uplink: some of its addresses, by which Network.Resolve finds it after an edit
+	orderedAs Place  // set if Network.Resolve has changed Place
 }
 
 // Degrees makes an override partial, slow or planned. With the zero value, it applies to all clients at once.
@@ -344,6 +347,10 @@ func (o Override) Begin(present Override) (end, drain Override) {
 	end.Action, end.Version, end.Degrees = Undrain, o.Version+PlanVersions, Degrees{}
 
 	drain.Place, _ = o.Place.Planned()
+	drain.orderedAs, _ = o.orderedAs.Planned()
+	if present.Stands(o.Issued) {
+		drain.orderedAs = present.orderedAs // it must replace that drain under any name
+	}
 	drain.Stage, drain.Version = Begun, uint64(o.Issued.Unix()) // as if it had been ordered at its start
 	if present.Issued.Before(o.Issued) {
 		drain.Version = max(drain.Version, present.Version+1)
@@ -364,11 +371,13 @@ func (o Override) Stored() Override {
 		o.Reason = fmt.Sprintf(degreesFormat, o.Action, o.Share, o.From, int64(o.Over), o.Stage) + o.Reason
 		o.Action, o.Degrees = Undrain, Degrees{}
 	}
-	return o
+	return o.withAnchorInReason()
 }
 
 // Restored is the reverse of Stored.
-func (o Override) Restored() Override {
+func (o Override) Restored() Override { return o.withDegreesRestored().withAnchorRestored() }
+
+func (o Override) withDegreesRestored() Override {
 	p := o
 	_, err := fmt.Sscanf(o.Reason, degreesFormat, &p.Action, &p.Share, &p.From, &p.Over, &p.Stage)
 	_, p.Reason, _ = strings.Cut(o.Reason, ";")

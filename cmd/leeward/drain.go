@@ -234,7 +234,8 @@ func undrainCommand() *cobra.Command {
 func hasPlan(c *admin.Client, place steering.Place) bool {
 	status, _ := c.BriefStatus()
 	return slices.ContainsFunc(status.Overrides, func(o api.Override) bool {
-		return o.Target == string(place) && o.Action == api.Planned
+		isMeant := o.Target == string(place) || o.OrderedAs == string(place)
+		return isMeant && o.Action == api.Planned
 	})
 }
 

@@ -873,6 +873,9 @@ components:
           description: start
           format: date-time
           type: string
+        ordered_as:
+          description: the target's name in the order, if its upstreams were edited
+          type: string
         reason:
           type: string
         stranded:
@@ -2896,6 +2899,9 @@ components:
         issued:
           description: start
           format: date-time
+          type: string
+        ordered_as:
+          description: the target's name in the order, if its upstreams were edited
           type: string
         reason:
           type: string

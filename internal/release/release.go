@@ -38,6 +38,7 @@ const (
 	PageSettings = 6 // "`timeout=` or `redirects=`"
 	Sync         = 6 // "`leeward sync`"
 
+	Anchors     = 7 // "knows a drained uplink only by its name"; disguise: steering.Override.Stored
 	ColoDrills  = 7 // "cannot drill a colo"
 	ColoServers = 7 // "judges only whole uplinks"
 	Removals    = 7 // "gets no new gossip key"

@@ -56,6 +56,7 @@ const (
 	FailoverUnrecorded   Kind = "failover-unrecorded"
 	DrainStrands         Kind = "drain-strands"
 	DrainSkipped         Kind = "drain-skipped"
+	DrainVoid            Kind = "drain-void"
 )
 
 // Colos and clients.
@@ -269,6 +270,7 @@ func Table() []Row {
 		finding(FailoverUnrecorded, Warning, "NAME", "a failover with `return=manual` cannot be recorded"),
 		finding(DrainStrands, Cause, "TARGET", "a drain leaves a name without a healthy server"),
 		finding(DrainSkipped, Warning, "TARGET", "a planned drain did not begin"),
+		finding(DrainVoid, Warning, "TARGET", "a drained colo, uplink or upstream is not in the configuration"),
 
 		// Colos and clients.
 		finding(UpstreamDown, Cause, "UPSTREAM", "an upstream is failing"),

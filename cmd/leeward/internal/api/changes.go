@@ -58,6 +58,8 @@ type Override struct {
 	Issued time.Time  `json:"issued"` // start
 	Until  *time.Time `json:"until"`  // null: until undrained
 
+	OrderedAs string `json:"ordered_as,omitempty"` // the target's name in the order, if its upstreams were edited
+
 	Degrees *Degrees `json:"degrees,omitempty"` // absent: it moves all clients at once
 
 	Warnings []string `json:"warnings,omitempty"` // in the reply to a drain of an address or host: where it has no effect, and what it does to the other family

@@ -143,6 +143,52 @@ func overrides(all []steering.Override, network *steering.Network, log *incident
 	return list
 }
 
+// underAllNames returns the override of a renamed uplink under its present name, too. It must excuse the failures that
+// nodes report with and without the edit.
+func underAllNames(ordered []steering.Override, network *steering.Network) []steering.Override {
+	list := network.Resolve(ordered)
+	for _, o := range ordered {
+		if isOfUplink(o.Place) && !hasPlace(list, o.Place) {
+			list = append(slices.Clip(list), o)
+		}
+	}
+	return list
+}
+
+func isOfUplink(place steering.Place) bool {
+	target, _ := place.Planned()
+	return strings.HasPrefix(string(target), "uplink:")
+}
+
+func hasPlace(list []steering.Override, place steering.Place) bool {
+	return slices.ContainsFunc(list, func(o steering.Override) bool { return o.Place == place })
+}
+
+// formerNames ends the drains that the log has under a name which an uplink had only between two edits.
+func formerNames(all []steering.Override, n *steering.Network, log *incident.Log, now time.Time) (list []candidate) {
+	for _, on := range log.Bad(incident.Override) {
+		place := steering.Place(strings.TrimPrefix(on, incident.PartialDrain))
+		if target, isSkipped := strings.CutPrefix(on, incident.SkippedDrain); isSkipped {
+			place = steering.Place(target).Plan()
+		}
+		if target, _ := place.Planned(); !isOfUplink(place) || hasPlace(all, place) || colosOf(n, target) != "" {
+			continue
+		}
+
+		last := log.Last(incident.Override, on)
+		list = append(list, candidate{event: true, report: incident.Report{
+			At:     now,
+			Kind:   incident.Override,
+			On:     on,
+			To:     incident.Expired,
+			Reason: "the uplink has another name now",
+			Issuer: last.Issuer,
+			Number: last.Number,
+		}})
+	}
+	return list
+}
+
 // bySubject returns each override once for each subject that the log may have for its place. A partial drain and a
 // skipped plan have subjects of their own, because they do not excuse a failure of the place. An override ends all
 // subjects but its own. A slow drain is partial until it is complete.

@@ -172,7 +172,11 @@ func (r *Recorder) report(ctx context.Context, s *Snapshot) {
 		list = append(list, memberStates(members)...)
 		list = append(list, nodeStates(r.withUnheard(members), r.opts.Node, at)...)
 	}
-	list = append(list, overrides(node.Overrides(), s.View.Network, log, r.opts.Node, node.Time())...)
+	orders := underAllNames(node.Overrides(), s.View.Network)
+	list = append(list, overrides(orders, s.View.Network, log, r.opts.Node, node.Time())...)
+	if !slices.ContainsFunc(members, s.otherNetwork) {
+		list = append(list, formerNames(orders, s.View.Network, log, node.Time())...)
+	}
 	if !r.opts.Clustered || s.At.Sub(r.started) > recentWindow { // just after the start, a missing node may only be late
 		list = append(list, formerMembers(log.BadNodes(), members)...)
 		list = append(list, removedNodes(members, r.opts.Listed, r.opts.Node, at)...)

@@ -44,7 +44,7 @@ func (p *StatusPage) Run(ctx context.Context, r *Recorder, history func(uptime.Q
 	for {
 		cfg, effects := p.config(), r.opts.Effects()
 		c := cfg.StatusPage
-		plans := util.Filter(r.opts.Cluster.Overrides(), func(o steering.Override) bool {
+		plans := util.Filter(cfg.Network.Resolve(r.opts.Cluster.Overrides()), func(o steering.Override) bool {
 			return o.Stage == steering.Planned
 		})
 		options := statuspage.Options{

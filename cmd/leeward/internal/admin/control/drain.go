@@ -107,7 +107,7 @@ func (c *Control) Drain(ctx context.Context, r api.DrainRequest) (api.Override, 
 	} else if plan.Stage == steering.Skipped {
 		_, _ = c.endPlan(place, o.By) // its warning must not prevent the drain
 	}
-	if err := c.Cluster.Override(o); err != nil {
+	if err := c.issue(o); err != nil {
 		return api.Override{}, err
 	}
 	c.Daemon.SaveNow()
@@ -208,6 +208,7 @@ func (c *Control) Undrain(ctx context.Context, place steering.Place, by, over st
 		return c.sendBack(ctx, name, c.By(by))
 	}
 
+	place = c.presentName(place)
 	if target, ok := place.Planned(); ok {
 		ended, err := c.endPlan(target, c.By(by))
 		if !ended {
@@ -238,7 +239,7 @@ func (c *Control) Undrain(ctx context.Context, place steering.Place, by, over st
 	if err := c.fitDegrees(&o); err != nil {
 		return err
 	}
-	if err := c.Cluster.Override(o); err != nil {
+	if err := c.issue(o); err != nil {
 		return err
 	}
 	if endsPlan {
@@ -272,7 +273,7 @@ func (c *Control) notDrained(place steering.Place) string {
 	}
 
 	var including []string
-	for _, o := range c.Cluster.Overrides() {
+	for _, o := range c.overrides() {
 		name, at, _ := o.Place.Left()
 		if o.Active(c.Cluster.Time()) && (isSingle && label == at || string(place) == "colo:"+at) {
 			return fmt.Sprintf("%s is not drained, but the clients of %s have left it; send them back with: %s", place, name, api.ReturnCommand(name))
@@ -353,7 +354,7 @@ func (c *Control) warnIfLast(o steering.Override) string {
 	}
 
 	network := c.Settings.InForce().Network
-	overrides := append(c.Cluster.Overrides(), o)
+	overrides := append(c.overrides(), o)
 	for i := range overrides {
 		overrides[i].Over = 0 // judge slow drains by their result
 	}
@@ -439,7 +440,7 @@ func schedule(o *steering.Override, r api.DrainRequest, now time.Time) (err erro
 
 // overrideOf returns the override of a place, or the zero value.
 func (c *Control) overrideOf(place steering.Place) steering.Override {
-	list := c.Cluster.Overrides()
+	list := c.overrides()
 	if at := slices.IndexFunc(list, func(o steering.Override) bool { return o.Place == place }); at >= 0 {
 		return list[at]
 	}
@@ -513,7 +514,7 @@ func (c *Control) obstacle(o steering.Override, outlook dnsserver.DrainOutlook) 
 // node waits while it has just started, is blind or cannot probe: it may have missed a cancellation or a failure.
 func (c *Control) settlePlans() {
 	now, view := c.Cluster.Time(), c.Server.View() // the view that DrainOutlook uses
-	for _, o := range c.Cluster.Overrides() {
+	for _, o := range c.overrides() {
 		target, ok := o.Place.Planned()
 		if !ok || now.Before(o.Issued) || !c.Daemon.Ready() || view == nil || view.Verdicts == nil || view.Verdicts.Blind ||
 			time.Since(c.Started) < c.Settings.InForce().Config.Steering.Stale {
@@ -528,8 +529,16 @@ func (c *Control) settlePlans() {
 		// Nodes that were cut off have begun a cancelled plan.
 		if o.Stage == steering.Cancelled && present.Stands(now) && present.Issued.Equal(o.Issued) &&
 			present.Reason == o.Reason {
-			c.Cluster.Settle(steering.Override{Place: target, Action: steering.Undrain, By: o.By, Reason: "cancelled",
-				Issued: c.clusterTime(), Version: present.Version + 1, Issuer: o.Issuer})
+			c.Cluster.Settle(steering.Override{
+				Place:   present.AsOrdered().Place,
+				Anchor:  present.Anchor,
+				Action:  steering.Undrain,
+				By:      o.By,
+				Reason:  "cancelled",
+				Issued:  c.clusterTime(),
+				Version: present.Version + 1,
+				Issuer:  o.Issuer,
+			})
 		}
 	}
 }
@@ -547,6 +556,7 @@ func lacksAllVotes(v *steering.Verdicts, target steering.Place) bool {
 // settle begins or skips a plan. present is the override of its target. The first row that fits applies:
 //
 //	the end of the plan has passed                     skipped
+//	the configuration lacks its target                 skipped
 //	the present drain has a larger share               skipped
 //	the present drain has its share, and ends later    that drain stays
 //	a name would have no healthy target, or the like   skipped
@@ -559,22 +569,24 @@ func (c *Control) settle(plan, present steering.Override, now time.Time) {
 	switch {
 	case !plan.Stands(now):
 		why = "no node was running and able to probe during its time"
+	case c.isVoid(plan.Place):
+		why = "the configuration no longer has it"
 	case present.Stands(now) && share(present) > share(plan):
 		why = "a larger drain was in force"
 	case present.Stands(plan.Until) && present.Stands(now) && share(present) == share(plan) &&
 		(present.Until.IsZero() || !plan.Until.IsZero()):
-		c.Cluster.Settle(end)
+		c.Cluster.Settle(end.AsOrdered())
 		return
 	default:
 		why = cmp.Or(c.oldNode(drain), c.obstacle(drain, c.Server.DrainOutlook(drain.Place)))
 	}
 
 	if why != "" {
-		c.Cluster.Settle(plan.Skip(why, now))
+		c.Cluster.Settle(plan.Skip(why, now).AsOrdered())
 		c.Logger.Error("planned drain does not begin", "target", string(drain.Place), "by", plan.By, "cause", why)
 		return
 	}
-	c.Cluster.Settle(drain, end)
+	c.Cluster.Settle(drain.AsOrdered(), end.AsOrdered())
 	c.Logger.Warn("planned drain begins", "target", string(drain.Place), "by", plan.By, "reason", plan.Reason)
 }
 
@@ -589,7 +601,7 @@ func (c *Control) endPlan(target steering.Place, by string) (bool, error) {
 	default:
 		return false, nil
 	}
-	return true, c.Cluster.Override(o)
+	return true, c.issue(o)
 }
 
 // skippedShown is how long the status reports a planned drain that did not begin.
@@ -598,7 +610,7 @@ const skippedShown = 24 * time.Hour
 // planProblems reports planned drains that did not begin, and drains that a node ignores.
 func (c *Control) planProblems(f *api.Findings) {
 	now := c.Cluster.Time()
-	for _, o := range c.Cluster.Overrides() {
+	for _, o := range c.overrides() {
 		if target, _ := o.Place.Planned(); o.Stage == steering.Skipped && now.Sub(o.Until) < skippedShown {
 			f.Add(trouble.DrainSkipped, string(target),
 				"the drain of %s, planned for %s, did not begin: %s", target, util.Clock(o.Issued, now), o.Reason).
@@ -618,6 +630,9 @@ func (c *Control) override(o steering.Override) api.Override {
 	target, _ := o.Place.Planned()
 	shown := api.Override{Target: string(target), Action: string(o.Action), By: o.By, Reason: o.Reason,
 		Issued: o.Issued, Until: util.TimeOrNil(o.Until)}
+	if ordered, _ := o.AsOrdered().Place.Planned(); ordered != target {
+		shown.OrderedAs = string(ordered)
+	}
 	if o.Degrees == (steering.Degrees{}) {
 		return shown
 	}

@@ -117,6 +117,7 @@ func nameProblems(f *api.Findings, st api.Status, effects *effect.Report) {
 // drainProblems reports drains that leave a name without a healthy colo. Other drains are not a problem.
 func (c *Control) drainProblems(f *api.Findings, st api.Status) {
 	c.planProblems(f)
+	c.targetProblems(f)
 	for _, o := range st.Overrides {
 		if o.Whole() && st.Names.Unhealthy > 0 && c.Stranded(steering.Place(o.Target)).Matched > 0 {
 			f.Add(trouble.DrainStrands, o.Target,

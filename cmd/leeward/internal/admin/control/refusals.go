@@ -53,7 +53,7 @@ func (c *Control) refusalProblems(f *api.Findings, ofCustomer func(steering.Targ
 	}
 
 	name := func(of map[steering.TargetID]*dnsserver.ServiceNames) { c.Server.NameServices(view, of) }
-	r := refusals{view: view, name: name, orders: c.Cluster.Overrides()}
+	r := refusals{view: view, name: name, orders: c.overrides()}
 	r.report(f, trouble.ProbeRefused, own)
 	r.report(f, trouble.CustomerProbeRefused, theirs)
 }

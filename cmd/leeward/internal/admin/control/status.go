@@ -54,7 +54,7 @@ func (c *Control) Status() api.Status {
 // BriefStatus returns only the version, the time, the members and the overrides. Its cost does not grow with the zones.
 func (c *Control) BriefStatus() api.Status {
 	now, members := c.Cluster.Time(), util.Map(c.Cluster.Members(), member)
-	orders := util.Filter(c.Cluster.Overrides(), func(o steering.Override) bool { return o.Matters(now) })
+	orders := util.Filter(c.overrides(), func(o steering.Override) bool { return o.Matters(now) && !c.isVoid(o.Place) })
 	return api.Status{
 		Version:        c.Version,
 		Time:           now.UTC().Truncate(time.Millisecond),
@@ -242,7 +242,7 @@ func (c *Control) Beacon() (api.Beacon, error) {
 // Effects returns what the clients of each name feel now.
 func (c *Control) Effects() *effect.Report {
 	facts := c.effectFacts(c.Server.View())
-	facts.Drains, facts.Now = c.Cluster.Overrides(), c.Cluster.Time()
+	facts.Drains, facts.Now = c.overrides(), c.Cluster.Time()
 	facts.OfCustomer = c.OfCustomer
 	facts.Strays = c.Delegations.Strays()
 	return effect.Of(facts)

@@ -47,7 +47,7 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 		Sheets:    m.cluster.Sheets(),
 		Addresses: m.addresses(members),
 		Pending:   m.prober.Pending,
-		Overrides: m.cluster.Overrides(),
+		Overrides: in.Network.Resolve(m.cluster.Overrides()),
 		Services:  services,
 		Map:       sites,
 		Locate:    clients.Site,

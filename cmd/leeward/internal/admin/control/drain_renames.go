@@ -1,0 +1,114 @@
+package control
+
+import (
+	"fmt"
+	"slices"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/internal/release"
+	"leeward/internal/trouble"
+	"leeward/steering"
+)
+
+// This file keeps drains in force when an edit renames their uplink. steering/network_renames.go has the design.
+
+// overrides returns all overrides, under the names of this node's configuration.
+func (c *Control) overrides() []steering.Override {
+	return c.Settings.InForce().Network.Resolve(c.Cluster.Overrides())
+}
+
+// isOpen reports whether an override moves clients, will do so, or waits to be dismissed.
+func (c *Control) isOpen(o steering.Override) bool {
+	return o.Matters(c.Cluster.Time()) || o.Stage == steering.Skipped
+}
+
+// issue sends an order to all nodes. It replaces the open overrides of its place under the names that they were ordered
+// with, so that none of them returns when an edit is undone.
+func (c *Control) issue(o steering.Override) error {
+	network, place := c.Settings.InForce().Network, o.Place
+	o = o.AsOrdered()
+	o.Version = c.overrideOf(place).Version + 1 // that override may have another name
+
+	var replaced []steering.Override
+	var namesake steering.Place // another uplink, whose drain has the name of this one
+	for _, old := range c.Cluster.Overrides() {
+		resolved := network.Resolve([]steering.Override{old})
+		switch {
+		case !c.isOpen(old):
+		case slices.ContainsFunc(resolved, func(r steering.Override) bool { return r.Place == place }):
+			replaced = append(replaced, old)
+		case old.Place == place:
+			namesake = resolved[0].Place
+		}
+	}
+
+	if replaced == nil && namesake != "" {
+		return &api.Refusal{Reason: fmt.Sprintf("%s was drained under the name %s: undrain it first", namesake, place)}
+	}
+	if replaced == nil {
+		replaced = []steering.Override{{Place: place}}
+	}
+
+	for _, old := range replaced {
+		o.Place, o.Anchor = old.Place, old.Anchor
+		if old.Place == place && !c.isVoid(place) {
+			o.Anchor = network.AnchorOf(place)
+		}
+		if err := c.Cluster.Override(o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// presentName returns the name of an uplink that was drained under a former one. It returns other places as they are.
+func (c *Control) presentName(place steering.Place) steering.Place {
+	if !c.isVoid(place) {
+		return place
+	}
+
+	for _, o := range c.overrides() {
+		switch o.AsOrdered().Place {
+		case place:
+			return o.Place
+		case place.Plan():
+			target, _ := o.Place.Planned()
+			return target
+		}
+	}
+	return place
+}
+
+// isVoid reports whether a place is a colo, uplink or upstream that the configuration lacks, or a plan for one.
+func (c *Control) isVoid(place steering.Place) bool {
+	target, _ := place.Planned()
+	_, isSingle := target.Single()
+	return !isSingle && c.Settings.InForce().Network.Covers(target) == nil
+}
+
+// targetProblems reports drains that have lost their target, on this node or on an older one.
+func (c *Control) targetProblems(f *api.Findings) {
+	for _, o := range c.overrides() {
+		switch {
+		case !o.Matters(c.Cluster.Time()):
+		case c.isVoid(o.Place):
+			f.Add(trouble.DrainVoid, string(o.Place),
+				"the drain of %s has no effect: this node's configuration lacks that target", o.Place).
+				Do("drain what has replaced it, if anything; then run: leeward undrain %s", o.Place)
+		case o.AsOrdered() != o:
+			c.reportUnanchored(f, o.Place)
+		}
+	}
+}
+
+// reportUnanchored reports the nodes that cannot find a renamed uplink.
+func (c *Control) reportUnanchored(f *api.Findings, place steering.Place) {
+	for _, m := range c.Cluster.Members() {
+		if m.State != cluster.Left && release.Lacks(m.Version, release.Anchors) {
+			f.Add(trouble.OlderRelease, m.Name,
+				"node %s (%s) may ignore the drain of %s, whose upstreams were edited", m.Name, m.Version, place).
+				Do("upgrade that node, or undrain and drain again")
+		}
+	}
+}
