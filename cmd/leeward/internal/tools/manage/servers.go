@@ -12,7 +12,6 @@ import (
 	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
-	"leeward/steering"
 )
 
 // server is a node or, without a name, a web server that is none.
@@ -299,7 +298,7 @@ func RemoveNode(ctx context.Context, h change.Host, word string) error {
 func (n *node) wasColo(word string) bool {
 	word = strings.ToLower(word)
 	wasItsNode := func(r config.RemovedServer) bool { return r.Name == setup.NodePrefix+word }
-	return slices.ContainsFunc(n.cfg.Cluster.Removed, wasItsNode) || len(n.drainsOf(steering.Place("colo:"+word))) > 0
+	return slices.ContainsFunc(n.cfg.Cluster.Removed, wasItsNode) || len(n.drainsOf(placeOfColo(word))) > 0
 }
 
 // isNodeName reports whether a word is a name that leeward init or AddNode may have given.
