@@ -335,3 +335,12 @@ func TestWorldAddsANodeWithoutRestarts(t *testing.T) {
 		}
 	})
 }
+
+func TestWorldFailsOverBeforeSync(t *testing.T) {
+	inJob(t, "url", "a1 b1 c1", func(j *job) {
+		j.add("b2")
+		j.switchOff("c1")
+		j.expectMessages(time.Minute, `^incident.open .*\bc\b`)
+		j.expectShares(time.Second, map[string]int{"a1": 100, "b1": 100, "b2": 0, "c1": 0})
+	})
+}
