@@ -108,7 +108,12 @@ type ZoneState struct {
 	Edition uint32 // version of the node's zone files, different after every change; 0: no zone files
 	Behind  int    // number of followed zones that the node serves in an old version
 	Lags    []Lag  // the zones counted in Behind, or as many of them as fit into a heartbeat
+	Claims  uint64 // digest of what the node knows about zone files that other nodes took over; 0: nothing
 }
+
+// claimsMarker is the zone of a last Lag that carries ZoneState.Claims in its serials. It is an entry and not a new
+// field, because releases before 0.7 refuse heartbeats with more fields. They report lags only if Behind counts some.
+const claimsMarker = "(claims)"
 
 // Lag describes a zone that a node copies from another node, but serves in an older version.
 type Lag struct {
@@ -129,9 +134,14 @@ const (
 func putZones(b []byte, v *ZoneState) []byte {
 	b = binary.BigEndian.AppendUint32(b, v.Edition)
 	b = binary.AppendUvarint(b, uint64(v.Behind))
-	b = binary.AppendUvarint(b, uint64(len(v.Lags)))
 
-	for _, l := range v.Lags {
+	lags := v.Lags
+	if v.Claims != 0 {
+		marker := Lag{Zone: claimsMarker, Serial: uint32(v.Claims >> 32), Newest: uint32(v.Claims)}
+		lags = append(slices.Clone(lags[:min(len(lags), maxLags-1)]), marker)
+	}
+	b = binary.AppendUvarint(b, uint64(len(lags)))
+	for _, l := range lags {
 		b = putText(b, l.Zone)
 		b = binary.BigEndian.AppendUint32(b, l.Serial)
 		b = binary.BigEndian.AppendUint32(b, l.Newest)
@@ -149,7 +159,12 @@ func (r *reader) zones() (v ZoneState) {
 	}
 
 	for range r.count(maxLags, minLag) {
-		v.Lags = append(v.Lags, Lag{Zone: r.text(maxZoneName), Serial: r.uint32(), Newest: r.uint32()})
+		l := Lag{Zone: r.text(maxZoneName), Serial: r.uint32(), Newest: r.uint32()}
+		if l.Zone == claimsMarker {
+			v.Claims = uint64(l.Serial)<<32 | uint64(l.Newest)
+		} else {
+			v.Lags = append(v.Lags, l)
+		}
 	}
 	return v
 }
@@ -158,6 +173,9 @@ func (r *reader) zones() (v ZoneState) {
 func (v ZoneState) withMaxLags() ZoneState {
 	lags, size := v.Lags, 0
 	v.Lags = nil
+	if v.Claims != 0 {
+		size = minLag + len(claimsMarker)
+	}
 
 	for _, l := range lags {
 		size += minLag + len(l.Zone)
@@ -171,7 +189,7 @@ func (v ZoneState) withMaxLags() ZoneState {
 }
 
 func (v *ZoneState) equal(w *ZoneState) bool {
-	return v.Edition == w.Edition && v.Behind == w.Behind && slices.Equal(v.Lags, w.Lags)
+	return v.Edition == w.Edition && v.Behind == w.Behind && v.Claims == w.Claims && slices.Equal(v.Lags, w.Lags)
 }
 
 // losses is a message that a node sends with its heartbeats. It reports the connections that the node lost recently. It
