@@ -263,6 +263,26 @@ func (s *Store) AdoptIf(other *Zone, isOlder func(served, other *Zone) bool) boo
 	return true
 }
 
+// Outrun raises the serial in service above one that secondaries may have got elsewhere. The file stays as it is.
+// Outrun does nothing if the serial is higher already, or if signatures or a ZONEMD cover it.
+func (s *Store) Outrun(origin Name, serial uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	st := s.states[id{origin: origin}]
+	if st == nil || st.zone == nil || Ahead(st.zone.serial, serial) || st.zone.content.coversSerial() {
+		return
+	}
+
+	before, at := st.zone, s.config.Now()
+	if before.adopted() { // its file must stay held
+		at = time.Time{}
+	}
+	st.zone = before.content.build(s.network, serial+1).After(before, at).WithNote(before.Note())
+	s.save(st)
+	s.publish()
+}
+
 // adopted reports whether z comes from Adopt, and its file is held.
 func (z *Zone) adopted() bool {
 	history := z.History()

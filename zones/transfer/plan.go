@@ -21,6 +21,17 @@ type Secondary struct {
 	Node      bool // the catalog belongs to a Leeward node; several nodes may list the same zone
 
 	Omit []zones.Name // members of the catalog that are not fetched
+	Only []zones.Name // if not nil, all other members are not fetched
+}
+
+// skips returns a function that reports whether a member of the catalog is not fetched.
+func (s Secondary) skips() func(zones.Name) bool {
+	omit, only := slices.Sorted(slices.Values(s.Omit)), slices.Sorted(slices.Values(s.Only))
+	return func(origin zones.Name) bool {
+		_, isOmitted := slices.BinarySearch(omit, origin)
+		_, isWanted := slices.BinarySearch(only, origin)
+		return isOmitted || s.Only != nil && !isWanted
+	}
 }
 
 // zoneConfig describes a zone to fetch, and the catalog or configuration that lists it.
@@ -83,10 +94,11 @@ func planZones(
 	lists := map[zones.Name]Secondary{}
 	for _, l := range listings {
 		lists[l.catalog.Origin] = l.catalog
+		skips := l.catalog.skips()
 		for _, m := range l.members {
 			other, there := p.zones[m.Origin]
 			switch {
-			case slices.Contains(l.catalog.Omit, m.Origin):
+			case skips(m.Origin):
 				continue
 			case own(m.Origin):
 				clash(l.catalog, m, "served from a local file")
