@@ -14,6 +14,7 @@ import (
 
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/internal/util"
 	"leeward/zones"
 )
@@ -26,11 +27,13 @@ func zoneConvertCommand() *cobra.Command {
 		Short: "Move a zone from its file to the API, or to a file on this node",
 		Long: `Move a zone on all nodes. Its answers stay the same, and its serial rises.
 
-With --to api, the console and the API can change all records, and the file is no longer served. This works on any node,
-also while the node with the file is down.
+With --to api, the console and the API can change all records, and the file is no longer served. This needs a majority
+of the voting nodes.
 
 With --to file, the command writes the zone file on this host, and keeps an older file under another name. The other
-nodes must follow this one.`,
+nodes then fetch the zone from this one. A zone that comes from another node's file needs no voting nodes.
+
+Both work on any node, also while the node with the file is down.`,
 		Example: `  leeward zone convert example.com --to api
   leeward zone convert example.com --to file`,
 		Args: argCount(1, 1),
@@ -83,6 +86,10 @@ func convertToFile(cmd *cobra.Command, at *server, name string) (z api.Converted
 		return z, err
 	}
 
+	if err := makeZoneDirectory(filepath.Dir(path)); err != nil {
+		return z, fmt.Errorf("cannot write %s: %w", path, err)
+	}
+
 	// The server ignores this name. If the user may not write here, the zone stays as it is.
 	trial, err := os.CreateTemp(filepath.Dir(path), ".convert*")
 	if err != nil {
@@ -101,10 +108,22 @@ func convertToFile(cmd *cobra.Command, at *server, name string) (z api.Converted
 		done, err = client.ConvertZone(name, api.ConvertRequest{To: "file", Written: true})
 	}
 	if err != nil {
-		return z, fmt.Errorf("%w\nUntil the command succeeds, the zone is edited through the API", err)
+		return z, fmt.Errorf("%w\nThe move is not complete: do not edit %s until the command succeeds", err, path)
 	}
 	z.Serial, z.Text = done.Serial, ""
+	z.Warnings = util.AppendNew(z.Warnings, done.Warnings...)
 	return z, nil
+}
+
+// makeZoneDirectory creates the directory if it is missing, as it may be on a follower.
+func makeZoneDirectory(path string) error {
+	switch err := os.Mkdir(path, 0o755); {
+	case errors.Is(err, fs.ErrExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	return os.Chmod(path, 0o755) // the server runs as another user
 }
 
 // zoneFilePath returns where a configuration expects the file of a zone.
@@ -123,10 +142,11 @@ func zoneFilePath(configFile, name string) (string, error) {
 			return f.File, nil
 		}
 	}
-	if cfg.Zones.Directory == "" {
+	directory := derive.ZoneDirectory(cfg)
+	if directory == "" {
 		return "", fmt.Errorf("%s: set zones.directory, and restart the server", configFile)
 	}
-	return filepath.Join(cfg.Zones.Directory, origin.Lower().Bare()+".zone"), nil
+	return filepath.Join(directory, origin.Lower().Bare()+".zone"), nil
 }
 
 // replaceZoneFile writes a text to path. It returns the new name of the file that was there.

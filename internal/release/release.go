@@ -38,6 +38,7 @@ const (
 	PageSettings = 6 // "`timeout=` or `redirects=`"
 	Sync         = 6 // "`leeward sync`"
 
+	Claims      = 7 // "does not learn of such a move"; disguise: cluster.claimsMarker
 	ColoServers = 7 // "judges only whole uplinks"
 	Removals    = 7 // "gets no new gossip key"
 )

@@ -159,6 +159,7 @@ const (
 	ZoneOutdated        Kind = "zone-outdated"
 	ZoneShadowed        Kind = "zone-shadowed"
 	ZoneMoved           Kind = "zone-moved"
+	HomeDown            Kind = "home-down"
 	FileLeftOver        Kind = "file-left-over"
 	ZoneRemoved         Kind = "zone-removed"
 	ZoneHidden          Kind = "zone-hidden"
@@ -379,6 +380,7 @@ func Table() []Row {
 		finding(ZoneShadowed, Warning, "ZONE", "a zone of the API now comes from a file or another server"),
 		finding(ZoneMoved, Warning, "ZONE",
 			"a zone has moved or was deleted, and a file or an old version is in the way"),
+		finding(HomeDown, Note, "NODE", "the node with the file of a zone is down, and another can take it over"),
 		finding(FileLeftOver, Note, "ZONE", "the file of a moved zone can be removed"),
 		finding(ZoneRemoved, Note, "ZONE", "a removed zone can be brought back"),
 		finding(ZoneHidden, Warning, "ZONE", "a zone is answered to nobody"),

@@ -55,6 +55,7 @@ const (
 	socketsFile   = "sockets.json"
 	marksFile     = "list-marks.json"
 	revivedFile   = "revived.json"
+	claimsFile    = "claims.json"
 )
 
 // Directory is a state directory. With "" nothing is stored.
@@ -290,6 +291,18 @@ func (d Directory) Revived() ([]follow.Revived, error) { return load[follow.Revi
 
 // KeepRevived replaces the stored revived zones.
 func (d Directory) KeepRevived(list []follow.Revived) error { return save(d, revivedFile, list) }
+
+// Claims returns the stored claims of nodes on zones.
+func (d Directory) Claims() ([]follow.Claim, error) { return load[follow.Claim](d, claimsFile) }
+
+// HasClaims reports whether a claim is stored. It changes no file.
+func (d Directory) HasClaims() bool {
+	list, err := read[follow.Claim](d, claimsFile)
+	return err == nil && len(list) > 0
+}
+
+// KeepClaims replaces the stored claims.
+func (d Directory) KeepClaims(list []follow.Claim) error { return save(d, claimsFile, list) }
 
 // suppliedFile names the copies of zones that followers have got from this disk, one a line.
 const suppliedFile = "supplied.log"

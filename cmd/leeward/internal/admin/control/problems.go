@@ -288,7 +288,7 @@ func zoneProblems(f *api.Findings, zones []api.Zone) {
 			f.Add(trouble.ZoneFileRefused, z.File, "%s", z.Error)
 		case z.Source == "follow":
 			f.Add(trouble.ZoneOutdated, name, "zone %s is out of date: %s", z.Origin, z.Error).
-				Do("check the followed node; to edit the zone without it: leeward zone convert %s --to api", name)
+				Do("check the followed node; to edit the zone without it: leeward zone convert %s --to file", name)
 		case z.Source != "file":
 			f.Add(trouble.ZoneOutdated, name, "zone %s is out of date: %s", z.Origin, z.Error).
 				Do("check the zone's primary, and that it allows transfers to this node")
@@ -407,6 +407,9 @@ func disagreements(f *api.Findings, members []cluster.Member) {
 // oldZones lists the zones that a member serves in an old version.
 func oldZones(m api.Member) string {
 	words := util.Map(m.Lags, func(l api.Lag) string {
+		if l.Serial == 0 {
+			return l.Zone + " has not arrived"
+		}
 		return fmt.Sprintf("%s has serial %d, newest is %d", l.Zone, l.Serial, l.Newest)
 	})
 	if more := m.ZonesBehind - len(m.Lags); more > 0 {

@@ -108,6 +108,8 @@ func (c *Control) memberProblems(f *api.Findings) {
 				Do("see whether %s runs: %s", m.Name, supervisor.Here().Status)
 			f.Untested(trouble.NodeGone, m.Name)
 		case m.State != cluster.Alive:
+		case c.Zones.Follower.AwaitsFirstCopies(m):
+			f.Untested(trouble.Lag, m.Name)
 		case shown.ZonesBehind > 0:
 			f.Add(trouble.Lag, m.Name, "node %s lags behind the node it follows: %s", m.Name, oldZones(shown)).
 				Do("see why on %s: leeward status", m.Name)

@@ -33,7 +33,7 @@ type Zones struct {
 func (z *Zones) Served() *zones.Set { return z.Current().Bases }
 
 // followed returns the names of the zone lists of followed nodes, which are catalogs that must not be shown.
-func (z *Zones) followed() []zones.Name { return follow.ListNames(z.Settings().Config.Zones.Follow...) }
+func (z *Zones) followed() []zones.Name { return follow.ListNames(z.Current().Shared.Followed...) }
 
 // accept serves the edits of these zones at once, with the next change.
 func (z *Zones) accept(names ...zones.Name) { z.Gate.Accept(z.Settings().Policy(), names...) }

@@ -17,7 +17,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/config/derive"
+	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/lint"
@@ -67,8 +67,7 @@ func (z *Zone) label(key string) string {
 func (z *Zone) kind() string {
 	chain := z.view.node.Chain
 	source, fetched := chain.Secondaries.Source(z.origin)
-	if fetched && z.head == nil && !slices.Contains(derive.NodeLists(chain.Settings().Config), source) &&
-		chain.Store.File(z.origin) == "" {
+	if fetched && z.head == nil && !follow.IsInternal(source) && chain.Store.File(z.origin) == "" {
 		return "Slave"
 	}
 	return cmp.Or(z.label("kind"), "Native")

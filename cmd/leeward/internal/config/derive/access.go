@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/config"
+	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/zones"
@@ -64,7 +65,7 @@ func (c *Cache) accessOf(cfg *config.Config, nodeKeys []*tsig.Key, earlier map[*
 	a := &dnsserver.Access{}
 	for _, t := range cfg.Zones.Transfer {
 		a.Transfer = append(a.Transfer, dnsserver.Rule{Zones: namesOf(t.Zones), Prefixes: t.Prefixes, Key: keyName(t.Key),
-			Except: NodeLists(cfg), TLS: t.TLS})
+			Unless: follow.IsInternal, TLS: t.TLS})
 	}
 	for _, u := range cfg.Zones.Update {
 		a.Update = append(a.Update, dnsserver.Rule{Zones: namesOf(u.Zones), Prefixes: u.Prefixes, Key: keyName(u.Key)})

@@ -8,11 +8,11 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"path/filepath"
 	"slices"
 
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/serving/dnssec"
-	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -57,9 +57,13 @@ func Signing(cfg *config.Config) (rules []dnssec.Rule) {
 	return rules
 }
 
-// NodeLists returns the names of the zone lists of this node and of followed nodes. Other servers must never get these lists.
-func NodeLists(cfg *config.Config) []zones.Name {
-	return append(follow.ListNames(cfg.Node.Name), follow.ListNames(cfg.Zones.Follow...)...)
+// ZoneDirectory returns the directory with the zone files, or "". A follower without zones.directory has one in its
+// state, so that it can take over a zone without a new setting.
+func ZoneDirectory(cfg *config.Config) string {
+	if cfg.Zones.Directory == "" && len(cfg.Zones.Follow) > 0 && cfg.State.Directory != "" {
+		return filepath.Join(cfg.State.Directory, "zone-files")
+	}
+	return cfg.Zones.Directory
 }
 
 // StoresRecords reports whether a node gets dynamic records. In a cluster, all nodes with the list of voting nodes get them. A node that

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
-	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/dnsserver/interop/testenv"
 )
@@ -113,13 +112,12 @@ func TestListsAreInternal(t *testing.T) {
 	a := c.startNode(t, "a", "directory: zones", "", "example.com 1")
 	s := c.startNode(t, "b", "directory: zones, follow: [a], transfer: [{prefixes: [127.0.0.1/32]}]", fmt.Sprintf("%q", a.node.Addr()), "own.test 1")
 	waitUntilInSync(t, s, "example.com 1, own.test 1")
-	cfg := s.config()
 	all := s.View().Zones.All()
-	internal := derive.NodeLists(cfg)
+	internal := s.zones.Current().Shared.Internal()
 	rule := s.View().Access.Transfer[0]
 	for _, z := range all {
 		hidden := z.Hidden()
-		if slices.Contains(internal, z.Origin()) != hidden || slices.Contains(rule.Except, z.Origin()) != hidden {
+		if slices.Contains(internal, z.Origin()) != hidden || rule.Unless(z.Origin()) != hidden {
 			t.Errorf("%s: hidden %t, internal %v, rule %+v", z.Origin(), hidden, internal, rule)
 		}
 	}

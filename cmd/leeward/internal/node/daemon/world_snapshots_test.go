@@ -349,7 +349,7 @@ func TestReasonOfHeldFile(t *testing.T) {
 // A zone has moved to a file on i, and was removed. The restored node has never seen that file.
 func TestAdviceForMovedZone(t *testing.T) {
 	testenv.Long(t)
-	for host, want := range map[string]string{"h": "start ns-i and list it", "i": "put the zone file back"} {
+	for host, want := range map[string]string{"h": "start ns-i, or keep", "i": "put the zone file back"} {
 		inEditedWorld(t, host, func(e *editor) {
 			e.all("api i, wait 3")
 			snapshot := e.snapshot()

@@ -254,6 +254,12 @@ func HasZones(directory string) bool {
 	return err == nil && hasZones(v.state)
 }
 
+// HasMoves reports whether the records that are saved in a directory name the home of a zone.
+func HasMoves(directory string) bool {
+	v, err := newSavedFile(directory).load()
+	return err == nil && len(v.state.Homes()) > 0
+}
+
 func hasZones(s *update.State) bool {
 	for origin := range s.Zones() {
 		if s.Head(origin) != nil {

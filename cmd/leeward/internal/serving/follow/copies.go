@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/miekg/dns"
@@ -134,6 +135,64 @@ func (f *Follower) Newest(ctx context.Context, best *zones.Zone, moved bool) *zo
 	return best
 }
 
+// latestTime limits Latest. A node that has just died still counts as alive.
+const latestTime = 3 * time.Second
+
+// Latest returns the last version of a home's file that this node or a living one has. isFormer says that the version
+// here is from before the zone moved to that home. Any goroutine may call it.
+//
+//	the other version                                        replaces the one here
+//	is on the home                                           yes
+//	is in another file                                       no
+//	is any copy, and the one here is from before the move    yes
+//	has a higher serial                                      yes
+//	has the same serial, and this node has never had it      yes: edits need not raise the serial
+func (f *Follower) Latest(ctx context.Context, here *zones.Zone, home string, isFormer bool) *zones.Zone {
+	ctx, cancel := context.WithTimeout(ctx, latestTime)
+	defer cancel()
+
+	members := f.opts.Cluster.Members()
+	found := make([]*zones.Zone, len(members))
+	var fetches sync.WaitGroup
+	for i, m := range members {
+		if m.State == cluster.Alive && f.canAsk(m) {
+			fetches.Go(func() { found[i] = f.versionFrom(ctx, m, home, here.Origin()) })
+		}
+	}
+	fetches.Wait()
+
+	best := here
+	for i, z := range found {
+		switch {
+		case z == nil:
+		case members[i].Name == home:
+			return z
+		case isFormer && best == here, zones.Ahead(z.Serial(), best.Serial()),
+			z.Serial() == best.Serial() && here.Missed(z):
+			best = z
+		}
+	}
+	return best
+}
+
+// versionFrom returns a member's version of a zone, if the member has it from that home. Otherwise it returns nil.
+func (f *Follower) versionFrom(ctx context.Context, m cluster.Member, home string, origin zones.Name) *zones.Zone {
+	list, err := f.fetch(ctx, m, ListName(home))
+	if err != nil {
+		return nil
+	}
+	listed := parseList(list).versions[origin]
+	if listed == (version{}) {
+		return nil
+	}
+
+	z, err := f.fetch(ctx, m, origin)
+	if err != nil || !listed.sameContent(versionOf(z)) {
+		return nil
+	}
+	return z
+}
+
 // fetch transfers a zone from a member, without a line in the log.
 func (f *Follower) fetch(ctx context.Context, m cluster.Member, origin zones.Name) (*zones.Zone, error) {
 	return transfer.Fetch(ctx, origin, f.primariesOf(m), slog.New(slog.DiscardHandler))
@@ -166,18 +225,32 @@ func (f *Follower) InFile(nodes []string, set *zones.Set) func(z *zones.Zone, wa
 // AwaitCopies waits until all living nodes have a file of this node. It returns those that lack it when the context
 // ends. Any goroutine may call it.
 func (f *Follower) AwaitCopies(ctx context.Context, file *zones.Zone) (lacking []string) {
-	isDone := func(m cluster.Member) bool {
-		if m.State != cluster.Alive || !f.canAsk(m) {
-			return true
-		}
-		theirs, err := f.fetch(ctx, m, file.Origin())
-		return err == nil && versionOf(theirs) == versionOf(file)
+	isGone := func(name string) bool {
+		return !slices.ContainsFunc(f.opts.Cluster.Members(), func(m cluster.Member) bool {
+			return m.Name == name && m.State == cluster.Alive && f.canAsk(m)
+		})
 	}
 
-	members := slices.Clone(f.opts.Cluster.Members())
-	for {
-		if members = slices.DeleteFunc(members, isDone); len(members) == 0 || util.Sleep(ctx, time.Second/4) != nil {
-			return util.Map(members, func(m cluster.Member) string { return m.Name })
+	members := f.opts.Cluster.Members()
+	arrived := make([]bool, len(members))
+	var waits sync.WaitGroup // a node that has just died must not use up the time of the others
+	for i, m := range members {
+		waits.Go(func() {
+			for !isGone(m.Name) {
+				theirs, err := f.fetch(ctx, m, file.Origin())
+				arrived[i] = err == nil && versionOf(theirs) == versionOf(file)
+				if arrived[i] || util.Sleep(ctx, time.Second/4) != nil {
+					return
+				}
+			}
+		})
+	}
+	waits.Wait()
+
+	for i, m := range members {
+		if !arrived[i] && !isGone(m.Name) {
+			lacking = append(lacking, m.Name)
 		}
 	}
+	return lacking
 }

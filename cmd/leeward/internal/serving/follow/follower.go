@@ -27,14 +27,15 @@ type Options struct {
 	Cluster     *cluster.Node
 	Secondaries *transfer.Secondaries
 	Current     func() (*Zones, []string) // the zones in service, and the nodes to follow
+	Claims      *ClaimStore
 	Logger      *slog.Logger
 
 	Revived     []Revived // from before the start
 	KeepRevived func([]Revived) error
 }
 
-// Follower keeps the zones of followed nodes up to date. Only the loop that computes verdicts may use its fields, except channels,
-// conflicts, differences, filesCompared and revived.
+// Follower keeps the zones of followed nodes up to date. Only the loop that computes verdicts may use its fields,
+// except channels and those below it.
 type Follower struct {
 	opts        Options
 	secondaries []transfer.Secondary      // configured secondary zones, without the lists of followed nodes
@@ -54,6 +55,10 @@ type Follower struct {
 	filesCompared atomic.Bool // the last comparison has left no doubt
 
 	revived atomic.Pointer[[]Revived] // see list.revivedSince
+
+	claimsDiffer chan struct{} // wakes fetchClaims
+	claimsRead   sync.Map      // by the name of the node: the digest of its claims that were last read
+	lacksSince   sync.Map      // by the name of the node: since when it lacks first copies
 }
 
 // request is a version that was requested.
@@ -69,6 +74,8 @@ func New(o Options) *Follower {
 		known:    map[string]cluster.Member{},
 		requests: map[zones.Name]request{},
 		lists:    map[string]list{},
+
+		claimsDiffer: make(chan struct{}, 1),
 	}
 	f.conflicts.Store(&[]string{})
 	f.differences.Store(&[]string{})
@@ -149,13 +156,7 @@ func (f *Follower) list(node string, members []cluster.Member, now *Zones) trans
 		}
 	}
 	c := transfer.Secondary{Origin: ListName(node), Catalog: true, Hidden: true, Node: true}
-	for origin := range now.Homes {
-		if !now.counts(node, origin) {
-			c.Omit = append(c.Omit, origin)
-		}
-	}
-	slices.Sort(c.Omit)
-
+	c.Omit, c.Only = now.omit[node], now.only[node]
 	if m, ok := f.known[node]; ok {
 		c.Primaries = f.primariesOf(m)
 	}
@@ -192,19 +193,49 @@ func (f *Follower) primariesOf(m cluster.Member) []transfer.Primary {
 func (f *Follower) Announce() {
 	now, nodes := f.opts.Current()
 	members := f.opts.Cluster.Members()
+	if slices.ContainsFunc(members, f.HasUnreadClaims) {
+		util.Signal(f.claimsDiffer)
+	}
+	f.noteFirstCopies(members)
+
 	compared := state{now, editions(nodes, members)}
 	if f.olderZones == 0 && f.compared.same(compared) {
 		return
 	}
-	z := cluster.ZoneState{Edition: now.List.Serial()}
+	z := cluster.ZoneState{Edition: now.List.Serial(), Claims: now.Claims.digest()}
 	for _, node := range nodes {
-		z.Lags = append(z.Lags, f.compare(node, now.Set, members)...)
+		z.Lags = append(z.Lags, f.compare(node, now, members)...)
 	}
 	z.Behind = len(z.Lags)
 	f.findConflicts(nodes, now)
 	f.findRevived(nodes)
 	f.opts.Cluster.SetZones(z)
 	f.compared, f.olderZones = compared, z.Behind
+}
+
+// firstCopyTime is how long a node may take for its first copies, as the followed node may still be starting.
+const firstCopyTime = 10 * time.Second
+
+// lacksOnlyFirstCopies reports whether a member is behind, but names no zone that it serves in an old version.
+func lacksOnlyFirstCopies(m cluster.Member) bool {
+	return m.Zones.Behind > 0 && !slices.ContainsFunc(m.Zones.Lags, func(l cluster.Lag) bool { return l.Serial != 0 })
+}
+
+func (f *Follower) noteFirstCopies(members []cluster.Member) {
+	for _, m := range members {
+		if lacksOnlyFirstCopies(m) {
+			f.lacksSince.LoadOrStore(m.Name, time.Now())
+		} else {
+			f.lacksSince.Delete(m.Name)
+		}
+	}
+}
+
+// AwaitsFirstCopies reports whether a member has only just begun to fetch the zones that it lacks. Any goroutine may
+// call it.
+func (f *Follower) AwaitsFirstCopies(m cluster.Member) bool {
+	since, isKnown := f.lacksSince.Load(m.Name)
+	return lacksOnlyFirstCopies(m) && (!isKnown || time.Since(since.(time.Time)) < firstCopyTime)
 }
 
 // state is the input of a comparison of zones.
@@ -247,7 +278,7 @@ func (f *Follower) request(origin zones.Name, newest, here version) {
 
 // Problems reports followed nodes whose zones cannot be transferred, and zones that differ between nodes.
 func (f *Follower) Problems(to *api.Findings) {
-	_, nodes := f.opts.Current()
+	now, nodes := f.opts.Current()
 	if len(nodes) > 0 {
 		lists := map[zones.Name]string{} // errors of the lists, by the names of the lists
 		for _, z := range f.opts.Secondaries.Status() {
@@ -259,7 +290,7 @@ func (f *Follower) Problems(to *api.Findings) {
 			}
 		}
 		members := f.opts.Cluster.Members()
-		for _, node := range nodes {
+		for _, node := range util.Filter(nodes, now.isConfigured) {
 			if !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == node }) {
 				f.reportAbsent(to, node)
 			}
@@ -304,7 +335,7 @@ func (f *Follower) reportLost(to *api.Findings, z transfer.Status, nodes []strin
 		node, name := nodes[at], z.Origin.Bare()
 		const text = "%s has lost its disk or gone back in time, and has no file for zone %s: the copy on %s is served"
 		to.Add(trouble.Records, missingZones, text, node, name, f.opts.Node).
-			Do("put the file back on %s, or run on %s: leeward zone convert %s --to api", node, f.opts.Node, name)
+			Do("put the file back on %s, or run on %s: leeward zone convert %s --to file", node, f.opts.Node, name)
 	}
 }
 
@@ -320,6 +351,18 @@ func (f *Follower) Rival(file *zones.Zone, owner string) string {
 		}
 	}
 	return ""
+}
+
+// HasOtherFile reports whether a followed node has a file that counts for a zone. Any goroutine may call it.
+func (f *Follower) HasOtherFile(origin zones.Name) bool {
+	now, nodes := f.opts.Current()
+	return slices.ContainsFunc(nodes, func(node string) bool {
+		if !now.counts(node, origin) {
+			return false
+		}
+		theirs, isListed := parseList(now.Set.Zone(ListName(node))).versions[origin]
+		return isListed && !theirs.fromPrimary
+	})
 }
 
 // publish stores sentences about zones, and logs the new ones.

@@ -12,6 +12,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"leeward/cluster"
@@ -30,19 +31,58 @@ type Zones struct {
 	Files []*zones.Zone // the zones that come from files
 	List  *zones.Zone   // the list for followers; nil without a cluster
 
-	Homes map[zones.Name]string // for zones that were moved, the only node whose file counts
+	Homes     map[zones.Name]string // for zones that were moved, the only node whose file counts
+	Claims    *Claims
+	Unsettled map[zones.Name]bool // the moved zones whose version here may be from a former home
+
+	Followed []string                // the nodes in zones.follow, and then the other homes of moved zones
+	omit     map[string][]zones.Name // for the first kind: the zones that have moved elsewhere
+	only     map[string][]zones.Name // for the second kind: the zones that have moved there
 }
 
-// counts reports whether the file of a node counts for a zone.
+// Follow sets the nodes to follow, once Homes is complete. A home that is not configured gives only its moved zones.
+func (z *Zones) Follow(configured, homes []string) {
+	z.Followed = util.AppendNew(slices.Clone(configured), homes...)
+	z.omit, z.only = map[string][]zones.Name{}, map[string][]zones.Name{}
+
+	moved := slices.Sorted(maps.Keys(z.Homes))
+	for _, node := range z.Followed {
+		isThere := func(origin zones.Name) bool { return z.Homes[origin] == node }
+		if slices.Contains(configured, node) {
+			z.omit[node] = slices.DeleteFunc(slices.Clone(moved), isThere)
+		} else {
+			z.only[node] = util.NotNil(util.Filter(moved, isThere))
+		}
+	}
+}
+
+// isConfigured reports whether a followed node is in zones.follow.
+func (z *Zones) isConfigured(node string) bool { return z.only[node] == nil }
+
+// counts reports whether the file of a followed node counts for a zone.
 func (z *Zones) counts(node string, origin zones.Name) bool {
-	return z.Homes[origin] == "" || z.Homes[origin] == node
+	return z.Homes[origin] == node || z.Homes[origin] == "" && z.isConfigured(node)
+}
+
+// internalNames is the parent of the zones that only nodes may get.
+const internalNames zones.Name = "\x08editions\x07leeward\x07invalid\x00"
+
+// IsInternal reports whether a zone is the list of a node, or has the claims. Other servers must never get these.
+func IsInternal(origin zones.Name) bool { return origin != "" && origin.Within(internalNames) }
+
+// Internal returns the names of the internal zones that the node may have.
+func (z *Zones) Internal() []zones.Name {
+	if z.List == nil {
+		return nil
+	}
+	return append(ListNames(z.Followed...), z.List.Origin(), claimsName)
 }
 
 // ListName returns the name of a node's list, which is not in the DNS. It contains a hash, because the name of a node may not be a
 // valid label.
 func ListName(node string) zones.Name {
 	sum := sha256.Sum256([]byte(node))
-	return nameOf(hex.EncodeToString(sum[:8]) + ".editions.leeward.invalid.")
+	return nameOf(hex.EncodeToString(sum[:8]) + "." + internalNames.String())
 }
 
 func nameOf(text string) zones.Name {
@@ -160,6 +200,26 @@ func parseList(from *zones.Zone) list {
 	return l
 }
 
+// Offers reports whether the present list of a followed node has a zone. Only the node's loop may call it.
+func (f *Follower) Offers(node string, origin zones.Name) bool {
+	now, _ := f.opts.Current()
+	from := now.Set.Zone(ListName(node))
+	return f.read(node, from).versions[origin] != version{} && from.Serial() == f.known[node].Zones.Edition
+}
+
+// Lacks reports whether the list of a node has arrived, and lacks a zone. Only the node's loop may call it.
+func (f *Follower) Lacks(node string, list *zones.Zone, origin zones.Name) bool {
+	_, isListed := f.read(node, list).versions[origin]
+	return !isListed && versionOf(list) != version{}
+}
+
+// Matches reports whether a copy has the version in the list of a node. Both may be nil. Only the node's loop may call
+// it.
+func (f *Follower) Matches(node string, list, copied *zones.Zone) bool {
+	ours := versionOf(copied)
+	return ours != version{} && f.read(node, list).versions[copied.Origin()].sameContent(ours)
+}
+
 // Private returns the zones that followed nodes list as private, each with one of these nodes.
 func (f *Follower) Private() map[zones.Name]string {
 	now, nodes := f.opts.Current()
@@ -179,12 +239,12 @@ func (f *Follower) Private() map[zones.Name]string {
 //	the same version, or none            any                                nothing
 //	another version                      transferred from that node         the zone is requested; counts as behind
 //	another version                      from elsewhere                     nothing; see findConflicts
-func (f *Follower) compare(node string, set *zones.Set, members []cluster.Member) (lags []cluster.Lag) {
+func (f *Follower) compare(node string, now *Zones, members []cluster.Member) (lags []cluster.Lag) {
 	at := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Name == node })
 	if at < 0 {
 		return nil
 	}
-	origin := ListName(node)
+	origin, set := ListName(node), now.Set
 	newest, here := version{serial: members[at].Zones.Edition}, version{serial: versionOf(set.Zone(origin)).serial}
 	if newest.serial != 0 && newest != here {
 		f.request(origin, newest, here)
@@ -200,6 +260,9 @@ func (f *Follower) compare(node string, set *zones.Set, members []cluster.Member
 			delete(f.requests, zone)
 		case transferred && source == origin:
 			f.request(zone, theirs, ours)
+			if now.Unsettled[zone] { // that is no copy, so the node need not wait for it: see CopyOn
+				ours.serial = 0
+			}
 			lags = append(lags, cluster.Lag{Zone: zone.String(), Serial: ours.serial, Newest: theirs.serial})
 		}
 	}
@@ -293,6 +356,9 @@ func (d Differences) describeLasting(node string, now time.Time) []string {
 
 // Run compares the zone files of the nodes regularly until the context ends.
 func (f *Follower) Run(ctx context.Context) error {
+	var claims sync.WaitGroup
+	claims.Go(func() { f.fetchClaims(ctx) })
+
 	var found Differences
 	var last state
 	var changed, compared time.Time
@@ -308,6 +374,7 @@ func (f *Follower) Run(ctx context.Context) error {
 		}
 	}
 
+	claims.Wait()
 	for _, channel := range f.channels.Range {
 		channel.(*transfer.Channel).Close()
 	}
@@ -318,7 +385,7 @@ func (f *Follower) Run(ctx context.Context) error {
 func (f *Follower) FindDifferences(ctx context.Context, before Differences, now time.Time) Differences {
 	here, followed := f.opts.Current()
 	var found []difference
-	for _, group := range f.otherFiles(here.Files, followed) {
+	for _, group := range f.otherFiles(here.Files, util.Filter(followed, here.isConfigured)) {
 		found = append(found, f.compareFiles(ctx, group, here.Files)...)
 	}
 	next := before.compareAgain(found, now)

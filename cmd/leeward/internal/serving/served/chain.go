@@ -77,6 +77,10 @@ type Zones struct {
 	lastResort []*zones.Zone       // files of zones that have moved to another node, but have not arrived from there
 	held       map[zones.Name]bool // see holdMoved
 
+	claims      map[zones.Name]follow.Claim // those in force
+	ownFiles    map[zones.Name]bool         // the origins of Shared.Files
+	formerFiles map[zones.Name]bool         // the origins of lastResort
+
 	catalog   *zones.Zone         // lists the zones in files and those without one for secondary servers; nil: not configured
 	inCatalog map[zones.Name]bool // the zones that it lists for their files
 	listed    *update.State       // has the zones without a file that it lists
@@ -123,6 +127,7 @@ type Chain struct {
 	privacy     atomic.Pointer[privacy]
 	seen        *zones.Set // the zones that are not new, see waitingZones
 	marksRead   *update.State
+	claims      *follow.ClaimStore
 	versions    *rollout.Versions
 	secondaries []transfer.Secondary // as configured
 	demands     demands
@@ -167,6 +172,16 @@ func NewChain(o Options) *Chain {
 		}
 	}
 
+	var claims []follow.Claim
+	var unread, invalid error
+	if o.Clustered {
+		claims, unread = o.State.Claims()
+	}
+	c.claims, invalid = follow.NewClaimStore(claims, o.State.KeepClaims)
+	if err := cmp.Or(unread, invalid); err != nil {
+		o.Logger.Error("cannot read the homes of zones: other nodes must send them again", "error", err)
+	}
+
 	revived, err := o.State.Revived()
 	if err != nil {
 		o.Logger.Error("cannot read the revived zones: their warnings end", "error", err)
@@ -175,7 +190,8 @@ func NewChain(o Options) *Chain {
 		Node:        o.Settings().Config.Node.Name,
 		Cluster:     o.Cluster,
 		Secondaries: o.Secondaries,
-		Current:     func() (*follow.Zones, []string) { return c.Current().Shared, o.Settings().Config.Zones.Follow },
+		Current:     c.shared,
+		Claims:      c.claims,
 		Logger:      o.Logger,
 		Revived:     revived,
 		KeepRevived: o.State.KeepRevived,
@@ -198,6 +214,12 @@ func NewChain(o Options) *Chain {
 
 // Current returns the zones in service. Any goroutine may call it, after the first call of Configure.
 func (c *Chain) Current() *Zones { return c.current.Load() }
+
+// shared returns what other nodes learn of the zones, and the nodes to follow.
+func (c *Chain) shared() (*follow.Zones, []string) {
+	z := c.Current().Shared
+	return z, z.Followed
+}
 
 // renew runs the chain from a step to its end.
 func (c *Chain) renew(first step) {
@@ -263,6 +285,9 @@ func (c *Chain) RenewRecords() {
 // Refresh applies the changes that the cluster sends without an event: private zones, nodes to follow, keys and
 // challenges. It also applies new addresses of hosts.
 func (c *Chain) Refresh() {
+	for c.advanceClaims() {
+		c.Renew()
+	}
 	if c.Follower.Configure(c.secondaries) {
 		c.Renew()
 	}
@@ -284,7 +309,8 @@ func (c *Chain) Fill(view *dnsserver.View) {
 	z := c.Current()
 	view.Zones, view.Expires, view.Incomplete = z.Answers, c.Secondaries.Expires, c.Records.Incomplete()
 	view.Hosts, view.Private = c.Hosts.Hosts(), c.Private()
-	if len(c.Settings().Config.Zones.Signing) > 0 || len(z.Pending) > 0 || c.Records != nil || len(c.flat) > 0 {
+	holdsBack := len(z.Pending)+len(z.Shared.Unsettled)+len(z.lastResort) > 0
+	if len(c.Settings().Config.Zones.Signing) > 0 || holdsBack || c.Records != nil || len(c.flat) > 0 {
 		view.Unsigned = z.Offered
 	}
 
@@ -307,11 +333,11 @@ func (c *Chain) Published() {
 		c.Records.Published()
 	}
 
-	z, cfg := c.Current(), c.Settings().Config
+	z := c.Current()
 	c.complete.Store(!c.Records.Incomplete())
 	if z.Signed != c.announced && !c.Records.Incomplete() { // otherwise transfers fail
 		c.announced = z.Signed
-		c.Notifier.Serve(z.Signed, derive.NodeLists(cfg))
+		c.Notifier.Serve(z.Signed, z.Shared.Internal())
 	}
 	if c.Clustered {
 		c.Follower.Announce()
@@ -374,9 +400,10 @@ func (z *Zones) Empty() bool {
 func (c *Chain) collect(z Zones) Zones {
 	in, now := c.Settings(), time.Now()
 	cfg, edits := in.Config, c.Gate.Rules(in.Policy())
-	z.moves = c.Records.State()
-	shared := &follow.Zones{Homes: c.homeNodes(z.moves)}
-	shared.Files, z.lastResort = c.splitFiles(shared.Homes)
+	fetched := c.Secondaries.Zones()
+	shared := c.findHomes(&z)
+	c.splitFiles(&z, shared, fetched)
+	shared.Unsettled = c.findUnsettled(&z, shared.Homes, fetched)
 
 	var all []*zones.Zone
 	before := z.catalog
@@ -400,8 +427,9 @@ func (c *Chain) collect(z Zones) Zones {
 	}
 	if c.Clustered {
 		files := edits.Listed(shared.Files)
-		listed := append(follow.Entries(files, false),
-			follow.Entries(edits.Listed(c.fromPrimaries(cfg, shared.Files)), true)...)
+		listed := slices.Concat(follow.Entries(files, false),
+			follow.Entries(edits.Listed(c.relayed(&z, shared, fetched)), false),
+			follow.Entries(edits.Listed(c.fromPrimaries(shared.Files)), true))
 		p := c.privacy.Load()
 		for i, l := range listed {
 			listed[i].Private = p.marks.private(l.Origin) || p.waiting[l.Origin]
@@ -413,8 +441,11 @@ func (c *Chain) collect(z Zones) Zones {
 		shared.List = c.makeCatalog(follow.ListName(cfg.Node.Name), listed, z.Shared.List, serial)
 		all = append(all, shared.List)
 	}
+	if shared.Claims.Zone != nil {
+		all = append(all, shared.Claims.Zone)
+	}
 
-	shared.Set = zones.NewSet(slices.Concat(all, c.Secondaries.Zones(), shared.Files)...)
+	shared.Set = zones.NewSet(slices.Concat(all, fetched, shared.Files)...)
 	z.Shared, z.Selection = shared, &rollout.Selection{Newest: shared.Set.With(z.lastResort...), Rules: edits}
 	return z
 }
@@ -445,6 +476,11 @@ func (c *Chain) choose(z Zones) Zones {
 	z.Selection = c.versions.Choose(z.Newest, c.Settings().Network, z.Rules)
 	for _, file := range z.lastResort { // the new home must not adopt it, see Learn
 		z.Offered = z.Offered.With(zones.Unready(file.Origin(), "the zone has moved"))
+	}
+	for origin := range z.Shared.Unsettled { // likewise
+		if z.Offered.Zone(origin) != nil {
+			z.Offered = z.Offered.With(zones.Unready(origin, "the zone has moved"))
+		}
 	}
 	z.inFile, z.toSign = c.zonesInFiles(z), c.filesToSign(z.Pending)
 	z.LogChanges(c.Current().Selection, c.Logger)
@@ -553,10 +589,9 @@ func (c *Chain) signingSource(set *zones.Set, z Zones) dnssec.Source {
 // filesToSign returns the zones that have a file. Zones of followed nodes count, and so do removed zones that are still
 // served, if they were signed.
 func (c *Chain) filesToSign(pending []rollout.Pending) []*zones.Zone {
-	in, files := c.Settings(), c.Store.Set().All()
-	lists := follow.ListNames(in.Config.Zones.Follow...)
+	files := c.Store.Set().All()
 	for _, z := range c.Secondaries.Zones() {
-		if source, _ := c.Secondaries.Source(z.Origin()); slices.Contains(lists, source) {
+		if source, _ := c.Secondaries.Source(z.Origin()); follow.IsInternal(source) {
 			files = append(files, z)
 		}
 	}

@@ -29,7 +29,7 @@ func (c *Chain) zonesInFiles(z Zones) map[zones.Name]bool {
 		inFile[zone.Origin()] = true
 	}
 
-	followed := c.Follower.InFile(c.Settings().Config.Zones.Follow, z.Newest)
+	followed := c.Follower.InFile(z.Shared.Followed, z.Newest)
 	for zone := range z.Chosen.Each() {
 		switch origin := zone.Origin(); {
 		case inFile[origin]:

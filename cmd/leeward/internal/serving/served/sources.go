@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"leeward/cmd/leeward/internal/config/derive"
 	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/cmd/leeward/internal/serving/dynamic"
+	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/internal/util"
 	"leeward/steering"
@@ -43,6 +45,13 @@ func Open(inForce func() *settings.Settings, processors int, log *slog.Logger) (
 	files, err := derive.Store(cfg, network)
 	if err != nil {
 		return nil, err
+	}
+	if directory := derive.ZoneDirectory(cfg); directory != files.Directory {
+		if err := os.MkdirAll(directory, 0o750); err != nil {
+			log.Warn("cannot make a directory for zone files: this node cannot take over a zone", "error", err)
+		} else {
+			files.Directory = directory
+		}
 	}
 	files.Log, files.Processors = log, processors
 	files.Progress = func() func(done, total int) { return util.ProgressLogger(log, time.Now)("loading zones") }
@@ -80,7 +89,7 @@ func Open(inForce func() *settings.Settings, processors int, log *slog.Logger) (
 	errs := util.Map(outcomes, func(o zones.Outcome) error { return o.Err })
 	hasFiles := slices.ContainsFunc(outcomes, func(o zones.Outcome) bool { return o.Origin != "" })
 	switch {
-	case !hasFiles && cfg.TakesZones(), dynamic.HasZones(state.Directory(cfg.State.Directory).Dynamic()):
+	case !hasFiles && cfg.TakesZones(), knowsOtherZones(cfg):
 		return s, nil
 	case hasFiles:
 		return nil, fmt.Errorf("%w:\n%w", ErrNoZone, errors.Join(errs...))
@@ -90,8 +99,14 @@ func Open(inForce func() *settings.Settings, processors int, log *slog.Logger) (
 
 // NeedsNoFiles reports whether a node follows another, has zones without a file, or has tokens that can create them.
 func NeedsNoFiles(cfg *config.Config) bool {
-	return len(cfg.Zones.Follow) > 0 || cfg.TakesZones() ||
-		dynamic.HasZones(state.Directory(cfg.State.Directory).Dynamic())
+	return len(cfg.Zones.Follow) > 0 || cfg.TakesZones() || knowsOtherZones(cfg)
+}
+
+// knowsOtherZones reports whether the state has zones without a file, or zones that may have moved to another node.
+func knowsOtherZones(cfg *config.Config) bool {
+	saved := state.Directory(cfg.State.Directory)
+	return dynamic.HasZones(saved.Dynamic()) ||
+		cfg.Cluster != nil && (saved.HasClaims() || dynamic.HasMoves(saved.Dynamic()))
 }
 
 // inspect returns the errors that leeward check finds in a zone that can be served nevertheless.
@@ -145,13 +160,13 @@ func (s *Sources) inFiles() []*zones.Zone {
 }
 
 // fromPrimaries returns the zones that come from primaries. It omits catalogs, and zones that are also in files.
-func (s *Sources) fromPrimaries(cfg *config.Config, files []*zones.Zone) []*zones.Zone {
-	lists, inFiles := derive.NodeLists(cfg), make(map[zones.Name]bool, len(files))
+func (s *Sources) fromPrimaries(files []*zones.Zone) []*zones.Zone {
+	inFiles := make(map[zones.Name]bool, len(files))
 	for _, z := range files {
 		inFiles[z.Origin()] = true
 	}
 	return slices.DeleteFunc(slices.Clone(s.Secondaries.Zones()), func(z *zones.Zone) bool {
 		source, _ := s.Secondaries.Source(z.Origin())
-		return z.Hidden() || inFiles[z.Origin()] || slices.Contains(lists, source)
+		return z.Hidden() || inFiles[z.Origin()] || follow.IsInternal(source)
 	})
 }

@@ -30,6 +30,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/serving/dnssec"
 	"leeward/cmd/leeward/internal/serving/dynamic"
+	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/cmd/leeward/internal/state"
 	"leeward/steering"
 )
@@ -73,6 +74,7 @@ type Head struct {
 	Overrides []steering.Override `json:"overrides"`
 	Notes     []cluster.Note      `json:"notes"`
 	Privacy   []state.Privacy     `json:"privacy,omitempty"` // not a file, which earlier releases would refuse
+	Claims    []follow.Claim      `json:"claims,omitempty"`  // likewise
 }
 
 // Files reads the files of a state directory that belong into a backup. The server may write meanwhile: it replaces files atomically, or
@@ -260,6 +262,9 @@ func (n Node) Backup(ctx context.Context, to io.Writer) (err error) {
 	}
 
 	if b.Privacy, err = n.State.Privacy(); err == nil {
+		b.Claims, err = n.State.Claims()
+	}
+	if err == nil {
 		b.Files, err = Files(n.State)
 	}
 	if err != nil {
@@ -327,6 +332,9 @@ func (b *Backup) Restore(directory state.Directory, node string) (r Restored, er
 // stage writes the backup, except for the dynamic records, into a directory.
 func (b *Backup) stage(d state.Directory, keys []dnssec.Rollover, node string) error {
 	if err := errors.Join(d.KeepRollovers(keys), d.KeepOverrides(b.Overrides), d.KeepNotes(b.Notes)); err != nil {
+		return err
+	}
+	if err := d.KeepClaims(b.Claims); err != nil {
 		return err
 	}
 

@@ -1,0 +1,235 @@
+package served
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/serving/follow"
+	"leeward/internal/release"
+	"leeward/internal/trouble"
+	"leeward/internal/util"
+	"leeward/zones"
+	"leeward/zones/update"
+)
+
+// If the log cannot move a zone from one file to another, the new home claims it (see follow.Claim). That needs no
+// majority. Of two claims the later one counts, and the next move in the log ends both. Each node then goes through
+// these stages, and answers for the zone in all of them:
+//
+//	the node has                           it serves              other nodes get from it
+//	the claim                              what it had            nothing, so that no old record spreads
+//	the new home's list, with the zone     what it had            nothing
+//	the version in that list               that version           that version
+
+// lastMove returns the value for follow.Claim.Log.
+func lastMove(h update.Home) string {
+	if h.Node == "" {
+		return ""
+	}
+	sum := sha256.Sum256(fmt.Append(nil, h.Node, h.Left))
+	return hex.EncodeToString(sum[:8])
+}
+
+// claimsInForce returns the claims that the log has not ended.
+func claimsInForce(all *follow.Claims, records *update.State) map[zones.Name]follow.Claim {
+	claims := maps.Clone(all.Of)
+	maps.DeleteFunc(claims, func(origin zones.Name, claim follow.Claim) bool {
+		home := records.Home(origin)
+		return claim.Log != lastMove(home) || !home.Deleted.IsZero() || records.Head(origin).ReplacesFile()
+	})
+	return claims
+}
+
+// home returns the home of a zone, by a claim or by the log.
+func (z *Zones) home(origin zones.Name) update.Home {
+	home := z.records.Home(origin)
+	if claim, isClaimed := z.claims[origin]; isClaimed {
+		home.Node = claim.Node
+	}
+	return home
+}
+
+// awaitsClaim reports whether this node has not switched to the claimed file of a zone yet.
+func (z *Zones) awaitsClaim(origin zones.Name) bool {
+	claim, isClaimed := z.claims[origin]
+	return isClaimed && !claim.Arrived()
+}
+
+// advanceClaims switches to the claimed files that are on offer. It reports whether the chain must run again.
+func (c *Chain) advanceClaims() bool {
+	z, self := c.Current(), c.Settings().Config.Node.Name
+	var offered []follow.Claim
+	hasFile := map[string]bool{}
+	for origin := range z.Shared.Unsettled {
+		if !z.awaitsClaim(origin) {
+			continue
+		}
+
+		claim := z.claims[origin]
+		hasFile[claim.Zone] = c.Store.File(origin) != ""
+		if claim.Node == self && hasFile[claim.Zone] || c.Follower.Offers(claim.Node, origin) {
+			offered = append(offered, claim)
+		}
+	}
+
+	err := c.claims.Advance(offered, func(claim follow.Claim, here *follow.Progress) {
+		here.Source, here.Relays = claim.Node, here.Relays || hasFile[claim.Zone]
+	})
+	if err != nil {
+		c.Logger.Error("cannot save the homes of zones", "error", err)
+	}
+	return c.claims.Current() != z.Shared.Claims
+}
+
+// olderMembers returns the running members that know no claims.
+func (c *Chain) olderMembers() (names []string) {
+	for _, m := range c.Cluster.Members() {
+		if m.State == cluster.Alive && release.Lacks(m.Version, release.Claims) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// convertByClaim is like Convert, for a move from one file to another.
+//
+//	written    the file that counts                                 step
+//	no         is on another node                                   the reply has the text for the new file
+//	yes        any                                                  this node claims the zone
+//	no         is here, and on a followed node: no home is known    the same: an earlier command was interrupted
+//	no         is only here                                         none
+func (c *Chain) convertByClaim(ctx context.Context, origin zones.Name, written bool, result *api.ConvertedZone) error {
+	z := c.Current()
+	isHere := z.ownFiles[origin] && !z.awaitsClaim(origin)
+	if isHere && !written && !c.Follower.HasOtherFile(origin) {
+		return nil
+	}
+	if older := c.olderMembers(); older != nil {
+		return fmt.Errorf("this move needs release 0.7 on all running nodes: upgrade %s", util.FirstFew(older, 5, ", "))
+	}
+
+	own := c.Store.Set().Zone(origin)
+	if own == nil && (written || isHere) {
+		return fmt.Errorf("zone %s has no valid file on this node", origin.Bare())
+	}
+	if isHere {
+		if err := c.checkRival(own, result.Node, result); err != nil && !written {
+			return err
+		}
+		return c.claimFile(ctx, own, result)
+	}
+
+	file, _, err := c.fileToMove(ctx, z, origin, result)
+	switch {
+	case err != nil:
+		return err
+	case !written:
+		result.Text = zoneText(origin, slices.Collect(file.All()), serialAfter(file, own))
+		return nil
+	case own.Digest() != file.Digest():
+		return errors.New("the file does not have the present records: repeat the command")
+	}
+	return c.claimFile(ctx, own, result)
+}
+
+// serialAfter returns the serial for a file that replaces a copy, and perhaps an older file.
+func serialAfter(copied, older *zones.Zone) uint32 {
+	switch {
+	case copied.Bars(copied.Origin()) != nil: // signatures or a ZONEMD cover it
+		return copied.Serial()
+	case older != nil && zones.Ahead(older.Serial(), copied.Serial()):
+		return older.Serial() + 1
+	}
+	return copied.Serial() + 1
+}
+
+// issueClaim stores a claim for a file of this node.
+func (c *Chain) issueClaim(file *zones.Zone) error {
+	const mostLeft = 8
+	before := c.claims.Current().Of[file.Origin()]
+	if c.Current().Shared.Unsettled[file.Origin()] { // the file may lack what the last claim took over
+		before.Left = nil
+	}
+
+	left := util.AppendNew(slices.Clone(before.Left), file.Digest().String())
+	return c.claims.Merge(follow.Claim{
+		Zone:   file.Origin().String(),
+		Node:   c.Settings().Config.Node.Name,
+		Number: max(before.Number+1, time.Now().UnixMilli()),
+		Log:    lastMove(c.Records.State().Home(file.Origin())),
+		Left:   left[max(0, len(left)-mostLeft):],
+	})
+}
+
+// claimFile makes a file of this node the home of its zone, and waits for the other nodes.
+func (c *Chain) claimFile(ctx context.Context, file *zones.Zone, result *api.ConvertedZone) error {
+	origin := file.Origin()
+	if err := c.issueClaim(file); err != nil {
+		result.Warnings = append(result.Warnings, fmt.Sprintf("this node cannot save the move yet: %v", err))
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, homeTime)
+	defer cancel()
+	util.Poll(ctx, homeTime, homePoll, func() bool {
+		z := c.Current()
+		return z.Shared.Claims == c.claims.Current() && !z.awaitsClaim(origin) && c.Follower.ClaimsAgree()
+	})
+	if home := c.Current().home(origin).Node; home != result.Node {
+		return fmt.Errorf("zone %s has just moved to %s: edit it there, or repeat the command", origin.Bare(), home)
+	}
+
+	if nodes := c.Follower.AwaitCopies(ctx, file); len(nodes) > 0 {
+		const text = "the file may not have reached %s yet: see leeward status there"
+		result.Warnings = append(result.Warnings, fmt.Sprintf(text, util.FirstFew(nodes, 5, ", ")))
+	}
+	return nil
+}
+
+// outrunClaimed keeps the serials of claimed zones above those of their former files, which secondaries may have
+// fetched. The node with such a file adds its serial to the claim, and the home passes it.
+func (c *Chain) outrunClaimed(z *Zones) error {
+	var raised, passed []follow.Claim
+	for origin, claim := range z.claims {
+		switch file, newest := c.Store.Set().Zone(origin), z.Newest.Zone(origin); {
+		case file == nil || newest == nil || z.Shared.Unsettled[origin]:
+		case z.ownFiles[origin]:
+			if claim.Outrun != claim.Here.Passed {
+				c.Store.Outrun(origin, claim.Outrun)
+				passed = append(passed, claim)
+			}
+		case file.Serial() > claim.Outrun && hides(file, newest):
+			claim.Outrun = file.Serial()
+			raised = append(raised, claim)
+		}
+	}
+
+	pass := func(claim follow.Claim, here *follow.Progress) { here.Passed = claim.Outrun }
+	return errors.Join(c.claims.Merge(raised...), c.claims.Advance(passed, pass), c.claims.Save())
+}
+
+// hides reports whether a secondary that has one version would miss another.
+func hides(has, other *zones.Zone) bool {
+	return zones.Ahead(has.Serial(), other.Serial()) || has.Serial() == other.Serial() && has.Digest() != other.Digest()
+}
+
+// reportOlderMembers reports the running nodes that cannot follow the claims.
+func (c *Chain) reportOlderMembers(f *api.Findings, z *Zones) {
+	if len(z.claims) == 0 {
+		return
+	}
+	for _, node := range c.olderMembers() {
+		names := util.Map(slices.Sorted(maps.Keys(z.claims)), zones.Name.Bare)
+		f.Add(trouble.ZoneMoved, names[0],
+			"%s runs an older release, and may serve old records: it does not know the new home of %s",
+			node, util.FirstFew(names, 3, ", ")).
+			Do("upgrade %s, or stop it", node)
+	}
+}

@@ -1,0 +1,340 @@
+package served
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"leeward/cluster"
+	"leeward/cmd/leeward/internal/api"
+	"leeward/cmd/leeward/internal/serving/follow"
+	"leeward/internal/release"
+	"leeward/internal/util"
+	"leeward/steering"
+	"leeward/zones"
+	"leeward/zones/update"
+)
+
+// Convert carries out a step of leeward zone convert. Any goroutine may call it. The steps through the log are:
+//
+//	to      written    step
+//	api     -          the log takes the records of the file
+//	file    no         the same; then the log names this node, and the reply has the text for its file
+//	file    yes        when all living nodes have that file, the log gives up its records
+func (c *Chain) Convert(ctx context.Context, origin zones.Name, r api.ConvertRequest) (api.ConvertedZone, error) {
+	result := api.ConvertedZone{Zone: origin.String(), Node: c.Settings().Config.Node.Name, Warnings: []string{}}
+	if nodes := c.nodesWithout(release.Moves); nodes != nil {
+		return result, &api.Refusal{Reason: "moving a zone needs release 0.4 on all nodes: upgrade " +
+			util.FirstFew(nodes, 5, ", ")}
+	}
+
+	err := c.convert(ctx, origin, r, &result)
+	if refused := (*api.Refusal)(nil); err != nil && !errors.As(err, &refused) {
+		err = &api.Refusal{Reason: err.Error()}
+	} else if zone := c.Current().Signed.Zone(origin); err == nil && zone != nil {
+		result.Serial = zone.Serial()
+	}
+	return result, err
+}
+
+// convert moves a zone through the log if it can, because older releases understand that. Otherwise a move between two
+// files needs only a claim.
+func (c *Chain) convert(ctx context.Context, origin zones.Name, r api.ConvertRequest, result *api.ConvertedZone) error {
+	mayClaim := func() bool { return r.To == "file" && c.Clustered && c.Current().servesFile(origin) }
+	if mayClaim() && (r.Written || !c.mayHaveLeader()) {
+		return c.convertByClaim(ctx, origin, r.Written, result)
+	}
+
+	done := c.catchUp()
+	z, lacksLeader := c.Current(), done.RCode == dns.RcodeServerFailure
+	switch {
+	case mayClaim() && (lacksLeader || z.ownFiles[origin]):
+		return c.convertByClaim(ctx, origin, r.Written, result)
+	case lacksLeader:
+		return refusal(done)
+	case z.WithRecords.Zone(origin) == nil || z.WithRecords.Zone(origin).Hidden():
+		return fmt.Errorf("zone %s: no such zone is served here", origin.Bare())
+	case r.Written:
+		return c.releaseToFile(ctx, origin)
+	case r.To != "file":
+		return c.takeFile(ctx, origin, result)
+	case z.File(origin) != nil && c.FileNode(z, origin) == result.Node:
+		return nil
+	}
+
+	err := c.takeFile(ctx, origin, result)
+	if err == nil {
+		result.Text, err = c.prepareFile(origin, result.Node)
+		return err
+	}
+
+	// A file may have what the log refuses. But a request without an answer may still be carried out.
+	if isUnanswered(err) || !mayClaim() || c.olderMembers() != nil {
+		return err
+	}
+	result.Warnings = []string{}
+	return c.convertByClaim(ctx, origin, false, result)
+}
+
+// catchUp sends an update without changes, which returns when this node has all that the leader has.
+func (c *Chain) catchUp() update.Result {
+	return c.Update(update.Request{Zone: zones.Root, Key: zones.Root})
+}
+
+// isUnanswered reports whether an error of move leaves open what the log has done.
+func isUnanswered(err error) bool {
+	refused, is := errors.AsType[*api.Refusal](err)
+	return is && refused.Later
+}
+
+// servesFile reports whether the version in service comes from a file or a transfer.
+func (z *Zones) servesFile(origin zones.Name) bool {
+	file := z.File(origin)
+	return isReady(file) && !file.Hidden() && !z.held[origin]
+}
+
+// mayHaveLeader reports whether it is worth waiting for the log.
+func (c *Chain) mayHaveLeader() bool {
+	if status := c.Records.Status(); status != nil && status.Majority {
+		return true
+	}
+	peers := c.Settings().Config.Cluster
+	return c.Records != nil && peers != nil && 2*len(util.Filter(peers.Voters, c.isAlive)) > len(peers.Voters)
+}
+
+func refusal(r update.Result) error {
+	if r.RCode == dns.RcodeSuccess {
+		return nil
+	}
+	return &api.Refusal{Reason: "the zone cannot be moved: " + r.Why, Later: r.RCode == dns.RcodeServerFailure}
+}
+
+// move sends a request with the records of a file.
+func (c *Chain) move(u update.Request, records []zones.Record) error {
+	u.Key, u.Strict = zones.Root, true
+	for _, r := range records {
+		r.Owner = r.Owner.Lower()
+		u.Changes = append(u.Changes, update.Record{Record: r, Class: dns.ClassINET})
+	}
+	return refusal(c.Update(u))
+}
+
+// FileNode returns the node whose file is served here, or "" if the zone comes from no file.
+func (c *Chain) FileNode(z *Zones, origin zones.Name) string {
+	cfg := c.Settings().Config
+	switch {
+	case !z.inFile[origin]:
+		return ""
+	case z.ownFiles[origin]:
+		return cfg.Node.Name
+	}
+
+	source, _ := c.Secondaries.Source(origin)
+	if at := slices.Index(follow.ListNames(z.Shared.Followed...), source); at >= 0 {
+		return z.Shared.Followed[at]
+	}
+	return ""
+}
+
+// fileToMove returns the last version of a zone's file that is within reach, and the node with that file.
+func (c *Chain) fileToMove(
+	ctx context.Context, z *Zones, origin zones.Name, result *api.ConvertedZone,
+) (file *zones.Zone, node string, err error) {
+	file, node = z.File(origin), c.FileNode(z, origin)
+	isFormer := z.formerFiles[origin] || z.Shared.Unsettled[origin]
+	switch {
+	case z.held[origin]: // it is newer than any file here
+		file, node = z.WithRecords.Zone(origin), z.home(origin).Node
+	case isFormer && isReady(file):
+		node = z.home(origin).Node
+		file = c.Follower.Latest(ctx, file, node, true)
+	case !isReady(file):
+		return nil, "", fmt.Errorf("zone %s is not ready on this node: see leeward status", origin.Bare())
+	case node == "":
+		const text = "zone %s comes from a primary: only a zone in a file of a node can be moved"
+		return nil, "", fmt.Errorf(text, origin.Bare())
+	case z.Newest.Zone(origin) != file:
+		return nil, "", fmt.Errorf("an edit of zone %s waits: first accept it with leeward reload %[1]s", origin.Bare())
+	case c.Secondaries.Lost(origin): // no file is left, so the other nodes can drop their copies
+		node = result.Node
+	case node != result.Node:
+		file = c.Follower.Latest(ctx, file, node, false)
+	}
+
+	if network := c.Settings().Network; file.Network() != network {
+		file = file.Resteer(network)
+	}
+	if node != result.Node && !c.isAlive(node) {
+		result.Warnings = append(result.Warnings, fmt.Sprintf("%s has the file, and cannot be reached: the copy with "+
+			"serial %d was used. Later edits of the file will not be served. They stay in it, and leeward status "+
+			"names it when %[1]s is back", node, file.Serial()))
+	}
+	if z.awaitsClaim(origin) { // the claim has ruled out all other files
+		return file, node, nil
+	}
+	return file, node, c.checkRival(file, node, result)
+}
+
+// checkRival refuses to move the file of a node if a living one has other records. For a dead one it adds a warning.
+func (c *Chain) checkRival(file *zones.Zone, node string, result *api.ConvertedZone) error {
+	switch rival := c.Follower.Rival(file, node); {
+	case rival == "":
+	case c.isAlive(rival):
+		return fmt.Errorf("%s has another file of zone %s: remove the file that you do not want, and run leeward "+
+			"reload on its node", rival, file.Origin().Bare())
+	default:
+		result.Warnings = append(result.Warnings, fmt.Sprintf("%s has a file with other records, which will not be "+
+			"served: leeward status names it when %[1]s is back", rival))
+	}
+	return nil
+}
+
+// takeFile moves a zone into the log, unless it is there.
+func (c *Chain) takeFile(ctx context.Context, origin zones.Name, result *api.ConvertedZone) error {
+	z := c.Current()
+	if z.Fileless(origin) {
+		return nil
+	}
+
+	file, node, err := c.fileToMove(ctx, z, origin, result)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(file.Bars(origin), c.keepsChecks(z, file)); err != nil {
+		return err
+	}
+	for _, r := range update.Hidden(file, z.records) {
+		if update.Hides(file, r.Owner, r.Type) != "" {
+			result.Warnings = append(result.Warnings, "removed a dynamic record that the file hid: "+r.String())
+		}
+	}
+
+	named, general := c.Signer.Covers(origin)
+	u := update.Request{Zone: origin, Order: update.ToLog, Signed: new(named || general)}
+	u.Node, u.Digest = node, file.Digest().String()
+	err = c.move(u, slices.Collect(file.All()))
+
+	// The first entry of a log can take too long while a node is silent, and be stored nevertheless.
+	if isUnanswered(err) && c.catchUp().RCode != dns.RcodeServerFailure && c.Current().Fileless(origin) {
+		return nil
+	}
+	return err
+}
+
+func (c *Chain) isAlive(node string) bool {
+	return slices.ContainsFunc(c.Cluster.Members(), func(m cluster.Member) bool {
+		return m.Name == node && m.State == cluster.Alive
+	})
+}
+
+// keepsChecks returns an error if a zone has checks that only a file may ask for.
+func (c *Chain) keepsChecks(z *Zones, file *zones.Zone) error {
+	n, author := c.Settings().Network, steering.Stranger
+	if z.tokens.customer(file.Origin()) != "" || z.tokens.byEntry[wildcard+zones.Root] != "" {
+		author = steering.Customer
+	}
+
+	services := file.Services()
+	for _, s := range z.WithRecords.Services() { // the addresses of a host are trusted only in a file, see vouches
+		if s.Host == "" {
+			continue
+		}
+		trail := z.WithRecords.Follow(zones.HostName(s.Host), func(zones.Name) zones.Name { return "" })
+		for _, end := range trail.Ends {
+			for _, addr := range end.Set.Addrs() {
+				if end.Zone.Origin() == file.Origin() || file.HasService(s) && z.inFile[end.Zone.Origin()] {
+					atAddress := s
+					atAddress.Host, atAddress.Addr = "", addr
+					services = append(services, atAddress)
+				}
+			}
+		}
+	}
+
+	for _, s := range services {
+		if why := n.RefusesService(s, author); why != "" && n.RefusesService(s, steering.Operator) == "" {
+			return fmt.Errorf("outside a zone file, a check would stop: %s", why.AdviceOn(s))
+		}
+	}
+	return nil
+}
+
+// prepareFile names this node in the log, so that the others fetch its file. It returns the text for that file.
+func (c *Chain) prepareFile(origin zones.Name, self string) (string, error) {
+	// The new file's serial must also be higher than the serial of an earlier file.
+	var soa []zones.Record
+	if old := c.Store.Set().Zone(origin); old != nil {
+		soa = append(soa, soaOf(old))
+	}
+	if err := c.move(update.Request{Zone: origin, Order: update.ToLog, Node: self}, soa); err != nil {
+		return "", err
+	}
+
+	// Routers must go on to set their addresses, which a file would lock.
+	z, routers := c.Current(), map[zones.Name]bool{}
+	for t := range z.tokens.all {
+		for _, name := range t.Names {
+			routers[name] = true
+		}
+	}
+
+	records := slices.DeleteFunc(z.records.ForFile(z.WithRecords.Zone(origin)), func(r zones.Record) bool {
+		return routers[r.Owner] && (r.Type == dns.TypeA || r.Type == dns.TypeAAAA)
+	})
+	return zoneText(origin, records, z.Bases.Zone(origin).Serial()+1), nil
+}
+
+// zoneText returns a zone file with these records, and another serial.
+func zoneText(origin zones.Name, records []zones.Record, serial uint32) string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "$ORIGIN %s\n", origin)
+	for _, r := range records {
+		data := r.Data()
+		if r.Type == dns.TypeSOA {
+			fields := strings.Fields(data)
+			fields[2] = fmt.Sprint(serial)
+			data = strings.Join(fields, " ")
+		}
+
+		owner := strings.TrimSuffix(r.Owner.String(), "."+origin.String())
+		if r.Owner == origin {
+			owner = "@"
+		}
+		fmt.Fprintf(&text, "%-24s %6d %-6s %s\n", owner, r.TTL, zones.TypeName(r.Type), data)
+	}
+	return text.String()
+}
+
+func soaOf(z *zones.Zone) zones.Record {
+	return zones.Record{Owner: z.Origin(), Type: dns.TypeSOA, TTL: z.SOA().TTL, RData: string(z.SOA().RData(0))}
+}
+
+// releaseToFile makes the file of this node the home of a zone, after prepareFile.
+func (c *Chain) releaseToFile(ctx context.Context, origin zones.Name) error {
+	file := c.Store.Set().Zone(origin)
+	if file == nil {
+		return fmt.Errorf("zone %s has no file on this node", origin.Bare())
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, homeTime)
+	defer cancel()
+	if nodes := c.Follower.AwaitCopies(ctx, file); len(nodes) > 0 {
+		return fmt.Errorf("the file has not reached %s: see leeward status there, and repeat the command. "+
+			"Before release 0.7, they need %s in zones.follow",
+			util.FirstFew(nodes, 5, ", "), c.Settings().Config.Node.Name)
+	}
+
+	// After many moves of the same records, the log can look as it did at an old claim.
+	if old := c.claims.Current().Of[origin]; old.Log != "" && old.Log == lastMove(c.Records.State().Home(origin)) {
+		if err := c.issueClaim(file); err != nil {
+			return err
+		}
+	}
+
+	u := update.Request{Zone: origin, Order: update.ToFile, Node: c.Settings().Config.Node.Name}
+	return c.move(u, slices.Collect(file.All()))
+}
