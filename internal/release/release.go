@@ -40,6 +40,7 @@ const (
 
 	Anchors     = 7 // "knows a drained uplink only by its name"; disguise: steering.Override.Stored
 	ColoDrills  = 7 // "cannot drill a colo"
+	Claims      = 7 // "does not learn of such a move"; disguise: cluster.claimsMarker
 	ColoServers = 7 // "judges only whole uplinks"
 	Removals    = 7 // "gets no new gossip key"
 )
