@@ -31,7 +31,7 @@ func initCommand() *cobra.Command {
 	var resolvers []string
 	var install, asJSON bool
 	cmd := &cobra.Command{
-		Use:   "init DOMAIN ADDRESS...",
+		Use:   "init DOMAIN [COLO=]ADDRESS...",
 		Short: "Set up failover between your servers or colos, for a name or a domain",
 		Long: `Write a configuration, a zone and a gossip key for a primary and its standbys, or for several colos.
 

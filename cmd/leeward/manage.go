@@ -123,7 +123,7 @@ Join the IPv4 and IPv6 addresses of one server with a comma.`
 	const drainsFirst = "In a colo, the command first moves the clients away, which takes steering.ramp and one TTL."
 
 	add := &cobra.Command{
-		Use:   "add ADDRESS",
+		Use:   "add [COLO=]ADDRESS",
 		Short: "Add a name server, a colo, or a web server of a colo",
 		Long: `Add a node to the configuration and to the NS records.
 Print the secret line for "leeward join" on the new host, and the records for your DNS hoster. The node needs no web
@@ -163,7 +163,12 @@ it and repeat the command. Run the command on a node that stays.
 		Args: argCount(1, 1),
 	}
 
-	return withSubcommands(&cobra.Command{Use: "node", Short: "Add, replace or remove a server or a colo"},
+	node := &cobra.Command{
+		Use:        "node",
+		Short:      "Add, replace or remove a server or a colo",
+		SuggestFor: []string{"colo", "colos", "retire", "renumber"},
+	}
+	return withSubcommands(node,
 		editing(add, func(ctx context.Context, h change.Host, args []string) error {
 			return manage.AddNode(ctx, h, args[0])
 		}),

@@ -41,7 +41,10 @@ func parseSite(text string) (s site, err error) {
 		return s, change.Refuse("%s is an address: give the name of a site. To add a server: leeward node add %[1]s",
 			u.Host)
 	}
-	if s.name, err = setup.ParseDomain(u.Host); err != nil {
+	s.name, err = setup.ParseDomain(u.Host)
+	if err != nil && !strings.Contains(text, ".") {
+		return s, change.Refuse("%w. For a colo or a node, see: leeward node --help", err)
+	} else if err != nil {
 		return s, change.Refuse("%w", err)
 	}
 
@@ -85,12 +88,23 @@ func Add(ctx context.Context, h change.Host, text string, confirm Confirm) error
 		if err := n.addSite(s, changes); err != nil {
 			return err
 		}
+		n.warnOfOtherPort(p.check(s), p.addresses)
 	}
 	changesPolicy := len(changes) > 0 && changes[0].From != edit.Record{}
 	if s.steered != s.name+"." && !changesPolicy {
 		n.Printf(hosterRecord, s.name, s.steered, s.zone.Name())
 	}
 	return nil
+}
+
+// warnOfOtherPort says if a site in colos also depends on a port that it does not use.
+func (n *node) warnOfOtherPort(check string, addresses []netip.Addr) {
+	own, isKnown := n.cfg.Network.CheckOf(check)
+	port := n.cfg.Check.Port
+	if isKnown && port != 0 && own.Port != port && slices.ContainsFunc(addresses, n.cfg.Network.Probes) {
+		n.Printf("warning: all sites leave a colo in which port %d is closed. "+
+			"If that port may close while this site works, change check.port in %s\n", port, n.File)
+	}
 }
 
 const hosterRecord = `Go on only when this passes, or the site will be down: leeward check --delegation %[3]s
@@ -106,7 +120,7 @@ func (n *node) checkHome(z *change.Zone) error {
 		return nil
 	}
 	return change.Refuse("nothing was changed: zone %s is edited on %s, so run the command there. "+
-		"If that node is down, first run here: leeward zone convert %[1]s --to api", z.Name(), n.homeOf(z))
+		"If that node is down, first run here: leeward zone convert %[1]s --to file", z.Name(), n.homeOf(z))
 }
 
 // testSite returns an error unless each server has the site.

@@ -109,11 +109,20 @@ func (g *growth) chooseSites() {
 			g.leftOut = append(g.leftOut, bare(s.name)+": it has other servers than most sites")
 		}
 	}
+
+	if len(g.n.cfg.Colos) == 1 {
+		g.leftOut = append(g.leftOut, "names without a policy, except www: with one colo, they are not steered")
+	}
 }
 
 // place finds the location of a new colo, or the uplinks of new servers.
 func (g *growth) place() error {
 	if g.isNew && g.Location == nil {
+		if meant := g.lookalike(); meant != "" {
+			return change.Refuse("nothing was changed: there is no colo %s: did you mean %s? "+
+				"For a new colo, add ,location=CITY", g.Name, meant)
+		}
+
 		colos := []setup.Colo{g.Colo}
 		if _, err := setup.Locate(colos); err != nil {
 			return change.Refuse("nothing was changed: %s would be a new colo beside %s, but %w", g.Name,

@@ -27,7 +27,7 @@ type turnover struct {
 // replaces.
 func turnoverOf(m move) turnover {
 	n, network := m.node, m.cfg.Network
-	t := turnover{n: n, added: m.further, uplinkOf: map[netip.Addr]steering.UplinkIndex{}}
+	t := turnover{n: n, uplinkOf: map[netip.Addr]steering.UplinkIndex{}}
 	for _, old := range m.leaving() {
 		if len(n.coloSites.with(old)) == 0 && !network.Probes(old) {
 			continue
@@ -41,6 +41,7 @@ func turnoverOf(m move) turnover {
 			t.added, t.uplinkOf[next] = util.Unique(t.added, []netip.Addr{next}), uplinks[0]
 		}
 	}
+	t.added = append(t.added, m.further...)
 
 	if len(t.gone) > 0 && len(t.added) == 0 {
 		at := network.ColoOf(network.UplinkOf(t.gone[0]))
@@ -59,6 +60,24 @@ func (t turnover) staying() []netip.Addr { return without(t.n.coloSites.addresse
 // not visit a standby in passing.
 func (t turnover) returnsByHand() bool {
 	return slices.ContainsFunc(t.n.coloSites.with(t.gone...), func(s coloSite) bool { return s.policy.returnsByHand() })
+}
+
+// checkSuccessors refuses a replacement that would take a site out of a colo.
+func (t turnover) checkSuccessors(m move) error {
+	for _, old := range t.gone {
+		colo, next := t.n.coloOf(old), m.to[old]
+		if other := t.n.coloOf(next); other != "" && other != colo {
+			return errOtherColo(next, other, colo)
+		}
+
+		for _, s := range t.n.coloSites.with(old) {
+			if len(m.moved(t.n.inColo(colo, s.addresses))) == 0 {
+				return change.Refuse("nothing was changed: %s would have no server left in %s. "+
+					"First replace the one that it has: leeward node replace %s NEW", bare(s.name), colo, old)
+			}
+		}
+	}
+	return nil
 }
 
 func (t turnover) editConfig(y *edit.YAML) {
@@ -147,6 +166,10 @@ func renumberColo(ctx context.Context, n *node, colo, list string) error {
 		return err
 	}
 	t := turnoverOf(m)
+	hasNewPrefixes := len(n.inColo("", t.added)) > 0
+	if hasNewPrefixes && len(t.gone) > 0 {
+		m = m.leavingPrefixesOf(colo)
+	}
 	for _, a := range t.added {
 		if t.uplinkOf[a], err = c.uplinkFor(a); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -54,13 +55,19 @@ func findColoSites(network *steering.Network, zones []*change.Zone) (sites coloS
 		for _, name := range distinct(names) {
 			state := siteState{z, addressesOf(byName[name]), nearestPolicy(policies, name)}
 			uplinks := len(uplinksOf(network, state.addresses))
-			hasChoice := uplinks > 1 || (uplinks == 1 && policies[name] != "")
-			if hasChoice && !state.policy.isNone() {
+			isKnownSite := policies[name] != "" || isSiteOfLastColo(network, name)
+			isSite := uplinks > 1 || (uplinks == 1 && isKnownSite)
+			if isSite && !state.policy.isNone() {
 				sites = append(sites, coloSite{state, name, byName[name]})
 			}
 		}
 	}
 	return sites
+}
+
+// isSiteOfLastColo reports whether a name without a policy is a site, although there is only one colo to choose.
+func isSiteOfLastColo(network *steering.Network, name string) bool {
+	return len(network.Colos()) == 1 && isWWW(name)
 }
 
 // uplinksOf returns the uplinks that have some of the addresses.
@@ -70,6 +77,14 @@ func uplinksOf(network *steering.Network, addresses []netip.Addr) []steering.Upl
 }
 
 func (s coloSite) has(a netip.Addr) bool { return slices.Contains(s.addresses, a) }
+
+// asModel returns the servers and the choice of the site, for a policy that has a check.
+func (s coloSite) asModel(n *node) siteState {
+	if s.policy == "" { // addresses outside colos get no clients, but with a check they would
+		s.addresses, s.policy = without(s.addresses, n.inColo("", s.addresses)), nearest
+	}
+	return s.siteState
+}
 
 // usable returns those of some addresses whose family the site has.
 func (s coloSite) usable(addresses []netip.Addr) []netip.Addr {
@@ -104,17 +119,18 @@ func (sites coloSites) usable(addresses []netip.Addr) []netip.Addr {
 // is nil if there are no sites.
 func (sites coloSites) usual() (best coloSite) {
 	isWeb := func(s coloSite) bool { return isWWW(s.name) || isWebURL(s.policy.get("check")) }
+	choice := func(s coloSite) string { return cmp.Or(s.policy.choice(), nearest.choice()) }
 	uses, isOfWeb := map[string]int{}, map[string]bool{}
 	for _, s := range sites {
 		uses[s.key()]++
-		uses[s.key()+s.policy.choice()+";"]++
+		uses[s.key()+choice(s)]++
 		isOfWeb[s.key()] = isOfWeb[s.key()] || isWeb(s)
 	}
 
 	var bestRank []int
 	for _, s := range sites {
 		key := s.key()
-		rank := []int{oneIf(isOfWeb[key]), uses[key], uses[key+s.policy.choice()+";"], oneIf(isWWW(s.name))}
+		rank := []int{oneIf(isOfWeb[key]), uses[key], uses[key+choice(s)], oneIf(isWWW(s.name)), -len(choice(s))}
 		if slices.Compare(rank, bestRank) > 0 {
 			best, bestRank = s, rank
 		}

@@ -39,12 +39,40 @@ func parseColo(n *node, word string) (c givenColo, err error) {
 		}
 	}
 
-	for _, a := range c.Addresses() {
+	addresses := c.Addresses()
+	if c.NamesNode() {
+		addresses = append(addresses, c.Node().Addresses...)
+	}
+	for _, a := range addresses {
 		if other := n.coloOf(a); other != "" && other != c.Name {
-			return c, change.Refuse("nothing was changed: %s belongs to colo %s, and not to %s", a, other, c.Name)
+			return c, errOtherColo(a, other, c.Name)
 		}
 	}
 	return c, nil
+}
+
+func errOtherColo(a netip.Addr, is, wanted string) error {
+	return change.Refuse("nothing was changed: %s belongs to colo %s, and not to %s", a, is, wanted)
+}
+
+// lookalike returns a colo that the user may mean in place of a new one, or "": it has nearly the same name, or a
+// server in the same network.
+func (c givenColo) lookalike() string {
+	for _, a := range c.Addresses() {
+		network := netip.PrefixFrom(a, min(a.BitLen()-8, 48)) // a /24, or a /48
+		for _, other := range util.Filter(c.n.coloSites.addresses(), network.Contains) {
+			if colo := c.n.coloOf(other); colo != "" {
+				return colo
+			}
+		}
+	}
+
+	for _, colo := range c.n.coloNames() {
+		if util.Edits(colo, c.Name) <= 1 {
+			return colo
+		}
+	}
+	return ""
 }
 
 // asListed returns a name in the letter case that it has in a list, and whether it is there.
@@ -99,6 +127,12 @@ func (c givenColo) serversFor(sites coloSites) []netip.Addr {
 	usable := sites.usable(c.Addresses())
 	for _, a := range without(c.Addresses(), usable) {
 		c.n.Printf("warning: no site has an address of the same family as %s, so it gets no visitors\n", a)
+	}
+
+	isMissing := func(a netip.Addr) bool { return !slices.ContainsFunc(usable, sameFamily(a)) }
+	if c.isNew && slices.ContainsFunc(sites.addresses(), isMissing) {
+		c.n.Printf("warning: your sites have IPv4 and IPv6, but %s has only one. "+
+			"Clients with the other may go to a distant colo\n", c.Name)
 	}
 	return usable
 }

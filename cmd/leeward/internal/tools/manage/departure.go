@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os/signal"
 	"slices"
 	"syscall"
@@ -94,11 +95,22 @@ func (d *departure) confirm() (err error) {
 	return d.checkOthers(&now)
 }
 
-// checkOthers returns an error if a site would lose its last server in service.
+// checkOthers returns an error if a site would lose its last server in service, in a family that it keeps.
 func (d *departure) checkOthers(now *node) error {
+	if len(d.added) > 0 {
+		return nil
+	}
+
 	for _, s := range d.sitesWithClients() {
-		hasOthers := slices.ContainsFunc(without(s.addresses, d.gone), now.getsClients)
-		if !hasOthers && len(d.added) == 0 {
+		others := without(s.addresses, d.gone)
+		inService := util.Filter(others, func(a netip.Addr) bool {
+			isUsed := s.policy.listsAddresses() || s.policy.uses(now.coloOf(a))
+			return isUsed && now.getsClients(a)
+		})
+		isStranded := func(a netip.Addr) bool {
+			return slices.ContainsFunc(others, sameFamily(a)) && !slices.ContainsFunc(inService, sameFamily(a))
+		}
+		if len(inService) == 0 || slices.ContainsFunc(d.gone, isStranded) {
 			return fmt.Errorf("%s has no other server in service: see leeward status", bare(s.name))
 		}
 	}

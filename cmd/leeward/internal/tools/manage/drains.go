@@ -3,6 +3,7 @@ package manage
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
@@ -69,7 +70,8 @@ func (n *node) drainsOf(place steering.Place) []api.Override {
 
 // requestOf returns the request for what remains of a drain.
 func requestOf(o api.Override) api.DrainRequest {
-	r := api.DrainRequest{By: o.By, Reason: o.Reason}
+	user, _, _ := strings.Cut(o.By, "@") // the node adds its name
+	r := api.DrainRequest{By: user, Reason: o.Reason}
 	start := time.Now()
 	if o.Action == api.Planned {
 		r.At, start = &o.Issued, o.Issued

@@ -97,6 +97,9 @@ func (j *job) commit(ctx context.Context, plan change.Plan) error {
 
 // replace puts new servers in the place of old ones.
 func (j *job) replace(ctx context.Context, m move, t turnover) error {
+	if err := t.checkSuccessors(m); err != nil {
+		return err
+	}
 	if len(t.added) > 0 {
 		if err := j.coloSites.with(slices.Collect(maps.Keys(m.to))...).test(ctx, j.node, t.added); err != nil {
 			return err
@@ -142,7 +145,10 @@ func (j *job) remove(ctx context.Context, m move, t turnover) error {
 		return change.Refuse("nothing was changed, because visitors would get only servers that fail")
 	}
 
-	m.retired = t.retired
+	if t.retired != "" {
+		m = m.leavingPrefixesOf(t.retired)
+		m.retired = t.retired
+	}
 	j.leaving, j.departure = name, &departure{turnover: t}
 	if at := slices.Index(j.otherThan(), name); at >= 0 && !j.runs(name) {
 		j.removed = &j.listed()[at]

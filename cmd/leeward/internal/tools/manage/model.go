@@ -35,23 +35,25 @@ func (n *node) model(s site) (siteState, error) {
 
 const nearest policy = "v=steer1; policy=nearest"
 
-// usualOfColos returns the usual site among colos. Sites in the new one's domain come first, then those that this host
-// can edit.
+// usualOfColos returns the usual site among colos, with the best zone that has such sites: one in the new site's
+// domain, or else one that this host can edit. A name that is steered already is its own model.
 func (n *node) usualOfColos(s site, candidates []*change.Zone) siteState {
-	rank, best := map[*change.Zone]int{}, 1
+	rank := map[*change.Zone]int{}
 	for _, z := range candidates {
 		rank[z] = 1 + 2*oneIf(isInDomain(s, z)) + oneIf(z.IsHere())
 	}
-	for _, other := range n.coloSites {
-		best = max(best, rank[other.zone])
-	}
-	model := coloSites(util.Filter(n.coloSites, func(other coloSite) bool { return rank[other.zone] == best })).usual()
+	sites := coloSites(util.Filter(n.coloSites, func(other coloSite) bool { return rank[other.zone] > 0 }))
 
-	// Without a policy, addresses outside colos get no clients. With the new site's check, they would.
-	if model.policy == "" {
-		model.addresses, model.policy = without(model.addresses, n.inColo("", model.addresses)), nearest
+	model := sites.usual().asModel(n)
+	for _, other := range sites {
+		if other.name == s.name+"." {
+			return other.asModel(n)
+		}
+		if rank[other.zone] > rank[model.zone] {
+			model.zone = other.zone
+		}
 	}
-	return model.siteState
+	return model
 }
 
 // singleAddressesOfColos returns the web servers of colos as leeward init writes them, or none for other colos.

@@ -135,6 +135,14 @@ func (n *node) inColo(colo string, addresses []netip.Addr) []netip.Addr {
 	return util.Filter(addresses, func(a netip.Addr) bool { return n.coloOf(a) == colo })
 }
 
+// coloOfNode returns the colo of a listed node, or "".
+func (n *node) coloOfNode(name string) string {
+	if at := slices.Index(n.otherThan(), name); at >= 0 {
+		return n.listed()[at].Colo
+	}
+	return ""
+}
+
 func (n *node) nodesIn(colo string) []server {
 	return util.Filter(n.listed(), func(s server) bool { return s.Colo == colo })
 }

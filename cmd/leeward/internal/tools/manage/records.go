@@ -125,6 +125,7 @@ type move struct {
 
 	to      map[netip.Addr]netip.Addr // for sites, the new address for each old one; zero: none
 	further []netip.Addr              // new web servers that replace none
+	besides []netip.Addr              // other addresses in the prefixes that a colo gives up
 	retired string                    // a colo that policies must no longer name; "": none
 }
 
@@ -173,8 +174,19 @@ func (m move) leaving() []netip.Addr {
 
 // givenUp returns the addresses that are neither a web server nor a node afterwards.
 func (m move) givenUp() []netip.Addr {
-	isFree := func(a netip.Addr) bool { return m.to[a] != a && !m.isNext(a) && (m.isOld(a) || !m.isNodeAddress(a)) }
-	return util.Filter(util.Unique(m.old.Addresses, m.leaving()), isFree)
+	stay := slices.Concat(m.moved(m.coloSites.addresses()), m.next.Addresses)
+	isOfOtherNode := func(a netip.Addr) bool { return m.isNodeAddress(a) && !m.isOld(a) }
+	free := util.Unique(without(slices.Concat(m.old.Addresses, m.leaving()), stay), m.besides)
+	return slices.DeleteFunc(free, isOfOtherNode)
+}
+
+// leavingPrefixesOf returns the move for a colo that gives up its prefixes.
+func (m move) leavingPrefixesOf(colo string) move {
+	stay := slices.Concat(slices.Collect(maps.Values(m.to)), m.further, m.next.Addresses)
+	for _, addresses := range m.addresses {
+		m.besides = util.AppendNew(m.besides, without(m.inColo(colo, addresses), stay)...)
+	}
+	return m
 }
 
 // isWebServer reports whether the move concerns an address as that of a web server.
@@ -234,10 +246,12 @@ func (m move) changes(z *change.Zone) (changes []edit.Change, err error) {
 		records := util.Filter(byName[name], isAddress)
 		wanted := m.next.Addresses
 		if !slices.Contains(m.hosts, name) && !m.isNamedAfterIt(name) {
-			if !m.isSite(name, addressesOf(records), nearestPolicy(policies, name)) {
+			addresses, p := addressesOf(records), nearestPolicy(policies, name)
+			if !m.isSite(name, addresses, p) {
 				continue
 			}
-			if wanted = m.moved(addressesOf(records)); len(wanted) == 0 {
+			wanted = util.Unique(m.moved(addresses), m.furtherFor(addresses, p))
+			if len(wanted) == 0 {
 				return nil, change.Refuse("nothing was changed: %s would have no address left. "+
 					"First give it another server, or remove it", strings.TrimSuffix(name, "."))
 			}
@@ -285,7 +299,7 @@ func (m move) policyChange(z *change.Zone, r edit.Record) ([]edit.Change, error)
 	return []edit.Change{{From: r, To: next}}, nil
 }
 
-// moved returns the addresses that a site has afterwards.
+// moved returns the addresses that a site has afterwards, without the further ones.
 func (m move) moved(addresses []netip.Addr) (list []netip.Addr) {
 	for _, a := range addresses {
 		next, moves := m.to[a]
@@ -293,10 +307,19 @@ func (m move) moved(addresses []netip.Addr) (list []netip.Addr) {
 		case !moves:
 			list = util.AppendNew(list, a)
 		case next.IsValid():
-			list = util.Unique(list, []netip.Addr{next}, util.Filter(m.further, sameFamily(a)))
+			list = util.AppendNew(list, next)
 		}
 	}
 	return list
+}
+
+// furtherFor returns the further servers that a site gets. It must have all the old ones, and must not list them.
+func (m move) furtherFor(addresses []netip.Addr, p policy) []netip.Addr {
+	old := slices.Collect(maps.Keys(m.to))
+	return util.Filter(m.further, func(a netip.Addr) bool {
+		needed := util.Filter(old, sameFamily(a))
+		return slices.ContainsFunc(addresses, sameFamily(a)) && isSubset(needed, addresses) && !p.listsAddresses()
+	})
 }
 
 // isSite reports whether a name with some addresses and a policy follows its web servers.
@@ -316,7 +339,8 @@ func (m move) isSite(name string, addresses []netip.Addr, p policy) bool {
 	}
 	// After a sync, an old address may be in no colo.
 	inColos := len(uplinksOf(m.cfg.Network, addresses)) > 0
-	return inColos && len(util.Unique(util.Map(addresses, m.cfg.Network.UplinkOf))) > 1
+	hasChoice := len(util.Unique(util.Map(addresses, m.cfg.Network.UplinkOf))) > 1
+	return inColos && (hasChoice || isSiteOfLastColo(m.cfg.Network, name))
 }
 
 // leftWithOneServer returns the names that lose their last standby.

@@ -32,7 +32,10 @@ func (n *node) find(word string) (s server, err error) {
 			return n.withPartners(listed), nil
 		}
 	}
-	if s, err = setup.ParseServer(word); err != nil {
+	s, err = setup.ParseServer(word)
+	if err != nil && strings.Contains(word, ",") {
+		return s, change.Refuse("%q is not one server: run the command for each, or give a colo", util.Cut(word))
+	} else if err != nil {
 		kinds := "node"
 		if len(n.cfg.Colos) > 0 {
 			kinds = "node or colo"
@@ -288,6 +291,9 @@ func RemoveNode(ctx context.Context, h change.Host, word string) error {
 	if old.Name == n.cfg.Node.Name {
 		return n.refuseSelf()
 	}
+	if !n.mentions(old) {
+		n.Printf("No node and no record has the address %s.\n", word)
+	}
 
 	m := newMove(n, old, server{})
 	job := job{node: n, again: "leeward node remove " + word}
@@ -314,7 +320,9 @@ func (n *node) removeEntry(y *edit.YAML, name string) {
 	}
 	isOther := func(other string) bool { return other != name }
 	if voters := n.cfg.Cluster.Voters; slices.Contains(voters, name) {
-		y.SetList("cluster.voters", votersAmong(util.Filter(voters, isOther), n.otherThan(name), len(voters)))
+		nodes := n.otherThan(name)
+		slices.SortStableFunc(nodes, func(a, b string) int { return oneIf(n.runs(a)) - oneIf(n.runs(b)) })
+		y.SetList("cluster.voters", votersAmong(util.Filter(voters, isOther), nodes, len(voters)))
 	}
 	if n.runs(name) {
 		return

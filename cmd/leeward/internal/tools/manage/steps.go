@@ -67,7 +67,11 @@ func (j *job) print(s steps) {
 // addSync adds the step that brings the new settings to some nodes.
 func (j *job) addSync(s *steps, names []string) {
 	if len(names) > 0 && (j.changedConfig || j.changesKey() || j.settingsDiffer()) {
-		s.add("On %s, run: leeward sync", util.Series(names, "and"))
+		later := ""
+		if len(j.cfg.Colos) > 0 && util.Count(names, j.runs) < len(names) {
+			later = "\n   A node that is down needs this when it returns. One that joins later does not."
+		}
+		s.add("On %s, run: leeward sync%s", util.Series(names, "and"), later)
 	}
 }
 
@@ -199,6 +203,10 @@ func (j *job) stepsOfGrowth(g growth) error {
 		j.Printf("A domain can have %d name servers, so %s only probes.\n", setup.MostNameServers, g.node.Name)
 	}
 
+	if nodes := util.Unique(j.otherThan(), []string{g.node.Name}); g.isNew && len(nodes) > 2 {
+		j.addVoters(&s)
+	}
+
 	if g.isNew {
 		j.Printf("%s is a new colo, with the node %s.\n", g.Name, g.node.Name)
 	}
@@ -208,6 +216,14 @@ func (j *job) stepsOfGrowth(g growth) error {
 			listOf(g.leftOut))
 	}
 	return nil
+}
+
+// addVoters adds a step if only one node votes. More can begin to vote only while they run.
+func (j *job) addVoters(s *steps) {
+	if voters := j.cfg.Cluster.Voters; len(voters) == 1 {
+		s.add("Changes in the console need %s. To let them go on without it, list three nodes in cluster.voters: "+
+			"docs/guides/dynamic.md", voters[0])
+	}
 }
 
 // printDrains says when the new addresses get clients.
@@ -271,7 +287,7 @@ func (j *job) stepsOfReplace(m move, t turnover) error {
 	if name != "" && len(m.hosts) == 0 {
 		s.add("If %s is a name server, change its address at the DNS hoster or registrar.", name)
 	}
-	if len(t.gone) > 0 || (len(m.moved(m.leaving())) > 0 && isOtherHost(m.old, m.next)) {
+	if len(t.gone)+len(m.moved(m.leaving())) > 0 {
 		s.add(keepWebServer)
 	}
 	j.addFinish(&s)
@@ -341,6 +357,10 @@ func (j *job) stepsOfRemove(m move, t turnover) {
 	j.printWarnings(t)
 	if names := m.leftWithOneServer(); len(names) > 0 {
 		j.Printf("warning: these names now have one server, and no failover:%s\n", listOf(names))
+	}
+	if colo := j.coloOfNode(name); colo != "" && colo != t.retired && len(j.nodesIn(colo)) == 1 {
+		j.Printf("warning: %s is the only name server of colo %s. To give the colo another: "+
+			"leeward node add %[2]s=ns=ADDRESS\n", name, colo)
 	}
 	if name != "" && len(j.listed()) == 2 {
 		j.Printf("warning: with one node there is no failover, and some registries require two name servers\n")

@@ -64,24 +64,39 @@ func middleOf(a areas.Area) steering.Location { return steering.Location{Lat: a.
 // findCity returns the location of a city, by its name or else by its first words. country may be "".
 func findCity(name, country string) (*steering.Location, error) {
 	wanted := plainName(name)
-	all := util.Filter(cities(), func(a areas.Area) bool { return country == "" || a.Country == country })
+	all := cities()
 	found := util.Filter(all, func(a areas.Area) bool { return plainName(a.City) == wanted })
 	if len(found) == 0 {
 		found = util.Filter(all, func(a areas.Area) bool { return strings.HasPrefix(plainName(a.City), wanted+"-") })
 	}
-
-	switch len(found) {
-	case 0:
-		return nil, fmt.Errorf("the built-in map has only the largest city of each area, and not %q: give that city, "+
-			"or the latitude and longitude (examples: %s)", util.Cut(name), locationExamples)
-	case 1:
-		return new(middleOf(found[0])), nil
+	if len(found) == 0 {
+		return nil, errUnknownCity(name, all)
 	}
 
+	inCountry := util.Filter(found, func(a areas.Area) bool { return country == "" || a.Country == country })
+	if len(inCountry) == 1 {
+		return new(middleOf(inCountry[0])), nil
+	}
 	choices := util.Map(found, func(a areas.Area) string {
 		return fmt.Sprintf("\n  location=%g,%g for %s (%s)", a.Lat, a.Lon, a.City, a.Country)
 	})
-	return nil, fmt.Errorf("several cities are called %s. Write one of these:%s", name, strings.Join(choices, ""))
+	return nil, fmt.Errorf("cannot tell which city %s is. Add its country, as in London,GB, and write - for a space. "+
+		"Or write one of these:%s", strings.TrimSuffix(name+","+country, ","), strings.Join(choices, ""))
+}
+
+func errUnknownCity(name string, all []areas.Area) error {
+	var names []string
+	for _, a := range all {
+		first, _, _ := strings.Cut(plainName(a.City), "-")
+		names = append(names, plainName(a.City), first)
+	}
+
+	hint := ""
+	if similar := util.SimilarName(plainName(name), names); similar != "" && util.Edits(plainName(name), similar) == 1 {
+		hint = " (did you mean " + similar + "?)"
+	}
+	return fmt.Errorf("the built-in map lacks %q%s. It has only the largest city within about 300 km, in English: "+
+		"give that city, or the latitude and longitude (examples: %s)", util.Cut(name), hint, locationExamples)
 }
 
 // plainName returns a name as it is easy to type: São Paulo becomes sao-paulo.
@@ -164,7 +179,7 @@ func Describe(colos []Colo, shares []float64) string {
 
 		if shares[i] < almostNone {
 			warnings += fmt.Sprintf("warning: %s is nearest to almost nobody, so it gets clients only when another "+
-				"colo fails\n", c.Name)
+				"colo fails. To share the clients of one city, list all its servers as one colo\n", c.Name)
 		}
 	}
 	return text + warnings + "To correct a location, run on a running node: leeward node replace COLO location=CITY\n"

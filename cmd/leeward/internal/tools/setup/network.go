@@ -134,7 +134,7 @@ func (n network) familyWarnings() (list []string) {
 		lacking := util.Filter(n, func(c Colo) bool { return !slices.ContainsFunc(c.servers, has) })
 		if len(lacking) > 0 && len(lacking) < len(n) {
 			names := util.Map(lacking, func(c Colo) string { return c.Name })
-			list = append(list, fmt.Sprintf("no server in %s has %s, so clients with only %[2]s cannot go there",
+			list = append(list, fmt.Sprintf("no server in %s has %s, so clients with %[2]s may go to a distant colo",
 				util.Series(names, "or"), family))
 		}
 	}

@@ -289,7 +289,7 @@ func (h Installer) test(ctx context.Context, cfg *config.Config, status api.Stat
 		r.add(false, "%s", z.Error)
 	}
 	for _, s := range status.Services {
-		check, _, _ := strings.Cut(s.Check, " ") // without its settings
+		check, _, _ := strings.Cut(s.Check, " ")       // without its settings
 		if s.Measured == steering.Up && s.Colo != "" { // its reason only counts votes by provider
 			r.add(true, "%s at %s, in %s", check, s.Address, s.Colo)
 		} else {

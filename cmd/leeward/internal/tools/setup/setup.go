@@ -23,6 +23,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/net/publicsuffix"
 
@@ -163,7 +165,9 @@ func parseHosts(words []string) (hosts []host, err error) {
 	var seen []netip.Addr
 	for i, word := range words {
 		h, err := parseHost(word)
-		if err != nil {
+		if first, _ := utf8.DecodeRuneInString(word); err != nil && unicode.IsLetter(first) {
+			return nil, fmt.Errorf("%w\nA colo is written as in %s", err, coloExample)
+		} else if err != nil {
 			return nil, err
 		}
 		if twice := among(seen, h.addresses()...); len(twice) > 0 {
@@ -257,7 +261,7 @@ func parseHost(word string) (h host, err error) {
 	var addrs []netip.Addr
 	for text := range strings.SplitSeq(strings.ReplaceAll(word, "+", ","), ",") {
 		if _, err := steering.ParseHost(text); err == nil {
-			return h, fmt.Errorf("%q is a host name: give the IP addresses of your name servers. "+
+			return h, fmt.Errorf("%q is a host name: give the IP addresses of your servers. "+
 				"To steer to a cloud balancer or CDN, see hosts= in docs/guides/hosts.md", util.Cut(text))
 		}
 

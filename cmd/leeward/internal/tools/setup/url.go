@@ -37,8 +37,20 @@ func ParseURL(text string) (URL, error) {
 		return URL{}, fmt.Errorf("invalid port %s: must be from 1 to 65535", util.Cut(u.Port()))
 	}
 
-	forPolicy := strings.NewReplacer(`"`, "%22", `\`, "%5C", " ", "%20", ";", "%3B")
-	return URL{Host: u.Hostname(), scheme: u.Scheme, port: u.Port(), path: forPolicy.Replace(u.RequestURI())}, nil
+	return URL{Host: u.Hostname(), scheme: u.Scheme, port: u.Port(), path: forPolicy(u.RequestURI())}, nil
+}
+
+// forPolicy escapes the octets that a URL in a policy must not have.
+func forPolicy(path string) string {
+	var b strings.Builder
+	for _, octet := range []byte(path) {
+		if octet > '~' || strings.IndexByte(`"\ ;`, octet) >= 0 {
+			fmt.Fprintf(&b, "%%%02X", octet)
+		} else {
+			b.WriteByte(octet)
+		}
+	}
+	return b.String()
 }
 
 // At returns the URL with a host, as a policy has it.
