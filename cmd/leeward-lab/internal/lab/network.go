@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"leeward/cmd/internal/netns"
 	"leeward/cmd/leeward-lab/internal/plan"
 	"leeward/internal/util"
@@ -275,54 +273,13 @@ func (l *Lab) AddDistances() error {
 func (l *Lab) delay(upstream, selector string, by time.Duration) error {
 	l.tunnels++
 	router, name, table := l.namespaces[upstream], fmt.Sprint("delay", l.tunnels), 1000+l.tunnels
-	device, err := netns.In(router, func() (*os.File, error) { return openTunnel(name) })
+	device, err := netns.In(router, func() (*os.File, error) { return netns.OpenTunnel(name) })
 	if err != nil {
 		return fmt.Errorf("creating a tunnel device: %w", err)
 	}
 	l.helpers = append(l.helpers, device)
-
-	type packet struct {
-		octets []byte
-		due    time.Time
-	}
-	queue := make(chan packet, 4096)
-	l.tasks.Go(func() {
-		defer close(queue)
-		for {
-			octets := make([]byte, 1500)
-			n, err := device.Read(octets)
-			if err != nil {
-				return // the device is closed
-			}
-			queue <- packet{octets[:n], time.Now().Add(by)}
-		}
-	})
-	l.tasks.Go(func() {
-		for p := range queue {
-			time.Sleep(time.Until(p.due))
-			_, _ = device.Write(p.octets) // fails if the device is closed
-		}
-	})
+	l.tasks.Go(func() { netns.HoldBack(device, by) })
 
 	const commands = "link set %s up\nroute add default dev %[1]s table %d\nrule add %s table %[2]d\n"
 	return router.Batch(fmt.Sprintf(commands, name, table, selector))
-}
-
-// openTunnel creates a TUN device, which exists until the file is closed.
-func openTunnel(name string) (*os.File, error) {
-	request, err := unix.NewIfreq(name)
-	if err != nil {
-		return nil, err
-	}
-	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
-
-	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, request); err != nil {
-		unix.Close(fd)
-		return nil, err
-	}
-	return os.NewFile(uintptr(fd), name), nil
 }
