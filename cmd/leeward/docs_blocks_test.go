@@ -156,7 +156,7 @@ func storyBlocks(t *testing.T, pages map[string]string) (blocks []block) {
 			t.Fatal(err)
 		}
 		for _, m := range call.FindAllStringSubmatch(string(text), -1) {
-			b, err := findBlock(pages, m[1]+".md", m[2]+m[3])
+			b, err := findBlock(pages, strings.TrimPrefix(m[1], "../")+".md", m[2]+m[3])
 			if err != nil {
 				t.Errorf("%s: %v", story, err)
 			}
