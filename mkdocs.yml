@@ -27,6 +27,7 @@ nav:
       - guides/checks.md
       - guides/hosts.md
       - guides/steering.md
+      - guides/uplinks.md
       - guides/clients.md
       - guides/beacon.md
       - guides/zones.md
@@ -54,6 +55,7 @@ nav:
       - running/monitoring.md
       - running/edits.md
       - running/cluster.md
+      - running/colos.md
       - running/upgrading.md
       - running/backup.md
       - running/security.md

@@ -28,6 +28,7 @@ func TestExamples(t *testing.T) {
 		"kubernetes":  checkManifest,
 		"three-colos": checkByReadme,
 		"two-servers": checkByReadme,
+		"uplinks":     checkByReadme,
 	}
 
 	entries, err := os.ReadDir(examplesDir)
@@ -114,18 +115,39 @@ func checkManifest(t *testing.T, dir string) string {
 	return "leeward.yaml"
 }
 
-// TestExampleOfInit compares the example two-servers with the files that init writes.
+// TestExampleOfInit compares examples with the files that the init command of their start page writes.
 func TestExampleOfInit(t *testing.T) {
-	written, example := t.TempDir(), examplesDir+"/two-servers"
-	runShell(t, written, "leeward init "+noResolver+
-		" https://www.example.com 192.0.2.10 198.51.100.20 --notify ntfy://ntfy.sh/TOPIC --out .")
+	pages, err := readManual()
+	if err != nil {
+		t.Fatal(err)
+	}
 
+	startPages := map[string]string{"two-servers": "start/one-name.md", "three-colos": "start/three-nodes.md"}
+	for example, name := range startPages {
+		t.Run(example, func(t *testing.T) {
+			b, err := findBlock(pages, name, "leeward init")
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			written := t.TempDir()
+			runShell(t, written, strings.Replace(b.text, "--install", noResolver+" --out .", 1))
+			compareWithInit(t, filepath.Join(examplesDir, example), written)
+		})
+	}
+}
+
+// compareWithInit compares the folder of an example with one that init has written.
+func compareWithInit(t *testing.T, example, written string) {
 	const zone = "/zones/leeward.example.com.zone"
 	if want := readFile(t, written+zone); readFile(t, example+zone) != want {
 		t.Errorf("the zone differs from that of init:\n%s", want)
 	}
 
-	var got, want map[string]map[string]any
+	var got, want struct {
+		Colos  []any
+		Groups map[string]map[string]any `yaml:",inline"`
+	}
 	err := errors.Join(
 		yaml.Unmarshal([]byte(readFile(t, example+"/leeward.yaml")), &got),
 		yaml.Unmarshal([]byte(readFile(t, written+"/leeward.yaml")), &want))
@@ -133,8 +155,9 @@ func TestExampleOfInit(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	delete(want["cluster"], "first_token_sha256")                                // an example has no token
-	want["steering"] = map[string]any{"witnesses": got["steering"]["witnesses"]} // init needs a network to find them
+	// An example has no token, and init needs a network to find witnesses.
+	delete(want.Groups["cluster"], "first_token_sha256")
+	want.Groups["steering"] = map[string]any{"witnesses": got.Groups["steering"]["witnesses"]}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the example has\n%v\nbut init writes\n%v", got, want)
 	}
@@ -142,7 +165,7 @@ func TestExampleOfInit(t *testing.T) {
 
 // exampleOf returns the file that a block of the manual is taken from, or "". A comment before the block names it:
 //
-//	<!-- from examples/three-colos/leeward.yaml -->
+//	<!-- from examples/uplinks/leeward.yaml -->
 func exampleOf(b block, pages map[string]string) string {
 	above := strings.Split(pages[b.page], "\n")[:b.line-1]
 	comment := regexp.MustCompile("<!-- from examples/(\\S+) -->\\s+```\\w*$")
