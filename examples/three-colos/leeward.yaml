@@ -1,35 +1,39 @@
 # yaml-language-server: $schema=/usr/share/doc/leeward/docs/reference/leeward.schema.json
-# Three name servers in three colos. The file is the same on all hosts.
+# Configuration of the Leeward DNS server, the same on all hosts. All keys: leeward.yaml(5).
 
 zones:
   directory: zones
-  follow: [ns1-ams]   # that node has the zone files
+  # The file of a zone is on one host, and the others follow it. Keep this line when you add others.
+  follow: [ns-ams, ns-iad, ns-sin]
 
 cluster:
   key_file: gossip.key
-  nodes:              # each host finds its entry by its own address
-    - {name: ns1-ams, colo: ams, addresses: [192.0.2.53, "2001:db8:1::53"]}
-    - {name: ns2-iad, colo: iad, addresses: [198.51.100.53, "2001:db8:2::53"]}
-    - {name: ns3-sin, colo: sin, addresses: [203.0.113.53, "2001:db8:3::53"]}
+  # For the console, put the sha256 here that this prints: leeward tokens new --name me --role admin
+  # first_token_sha256: HASH
+  # Changes in the console need more than half of these hosts.
+  voters: [ns-ams, ns-iad, ns-sin]
+  share_settings: true # for leeward sync
+  # Each host finds its entry by its own address. To change them: leeward node
+  nodes:
+    - {name: ns-ams, colo: ams, addresses: ["192.0.2.10"]}
+    - {name: ns-iad, colo: iad, addresses: ["198.51.100.53"]}
+    - {name: ns-sin, colo: sin, addresses: ["203.0.113.10"]}
 
+# The web servers of each colo, and its providers. To add, retire or renumber one: leeward node
 colos:
-  - name: ams
-    location: {lat: 52.31, lon: 4.76}
-    uplinks:
-      - {upstreams: [northway], prefixes: [192.0.2.0/25], probe: [192.0.2.10]}
-  - name: iad
-    location: {lat: 38.94, lon: -77.46}
-    uplinks:
-      - {upstreams: [eastlink], prefixes: [198.51.100.0/25], probe: [198.51.100.10]}
-  - name: sin
-    location: {lat: 1.36, lon: 103.99}
-    uplinks:
-      - {upstreams: [transpac], prefixes: [203.0.113.0/25], probe: [203.0.113.10]}
+  - {name: ams, upstreams: [northway], addresses: ["192.0.2.10", "192.0.2.11"], location: {lat: 52.37, lon: 4.9}}
+  - {name: iad, upstreams: [eastlink], addresses: ["198.51.100.10"], location: {lat: 39.04, lon: -77.49}}
+  - {name: sin, upstreams: [transpac], addresses: ["203.0.113.10"], location: {lat: 1.3, lon: 103.84}}
 
+# Shows whether a colo can be reached. Each site also has its own check, in the zone.
 check: {type: tcp, port: 443}
 
+incidents:
+  webhooks:
+    - {url_file: notify.url, delay: 20s}
+
 steering:
+  # Name servers of the parent zone, by which a node notices that its own line has failed.
   witnesses:
-    - {upstream: northway, address: 192.0.2.129}
-    - {upstream: eastlink, address: 198.51.100.129}
-    - {upstream: transpac, address: 203.0.113.129}
+    - {address: "203.0.113.53", zone: "com"}
+    - {address: "203.0.113.54", zone: "com"}
