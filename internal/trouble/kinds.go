@@ -58,6 +58,7 @@ const (
 	DrainSkipped         Kind = "drain-skipped"
 	DrainWaits           Kind = "drain-waits"
 	DrainStuck           Kind = "drain-stuck"
+	DrainVoid            Kind = "drain-void"
 )
 
 // Colos and clients.
@@ -275,6 +276,7 @@ func Table() []Row {
 		risk(DrainStuck, Warning, usualWait, "TARGET",
 			"the drain of a [new or retired server](drains.md#drains-that-end-by-themselves) has waited for an edit "+
 				"or its checks for 15 minutes").testedByAll(),
+		finding(DrainVoid, Warning, "TARGET", "a drained colo, uplink or upstream is not in the configuration"),
 
 		// Colos and clients.
 		finding(UpstreamDown, Cause, "UPSTREAM", "an upstream is failing"),

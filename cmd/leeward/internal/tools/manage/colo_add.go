@@ -46,6 +46,13 @@ func addToColo(ctx context.Context, h change.Host, word string) error {
 	if err := job.run(ctx, g.editConfig, g.recordChanges()); err != nil {
 		return err
 	}
+
+	// The colo may have been retired a moment ago. Its servers now have drains of their own.
+	if place := placeOfColo(g.Name); g.isNew && slices.ContainsFunc(n.drainsOf(place), isTransit) {
+		if err := change.Server(n.cfg).Undrain(place, "", ""); err != nil {
+			n.Printf("warning: %s stays drained: %v\n", place, err)
+		}
+	}
 	return job.stepsOfGrowth(g)
 }
 

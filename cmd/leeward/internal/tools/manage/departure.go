@@ -28,7 +28,7 @@ func (d *departure) places(hasZonesElsewhere bool) []steering.Place {
 		return util.Map(d.gone, steering.PlaceOfAddress)
 	}
 
-	places := []steering.Place{steering.Place("colo:" + d.retired)}
+	places := []steering.Place{placeOfColo(d.retired)}
 	if hasZonesElsewhere {
 		places = append(places, util.Map(d.gone, steering.PlaceOfAddress)...)
 	}

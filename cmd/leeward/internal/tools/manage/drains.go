@@ -39,8 +39,10 @@ func (n *node) keepingAwayFrom(a netip.Addr) []api.DrainRequest {
 
 // isTransit reports whether a drain is one that the nodes end by themselves.
 func isTransit(o api.Override) bool {
-	return o.Reason == api.ReasonArriving || o.Reason == api.ReasonLeaving
+	return api.IsTransit(o.Reason)
 }
+
+func placeOfColo(name string) steering.Place { return steering.Place("colo:" + name) }
 
 // arrivalsOf returns the drains for new servers in colos. A server needs none if a site has it, or if it is drained.
 func (n *node) arrivalsOf(added []netip.Addr) (list []api.DrainRequest) {
