@@ -55,6 +55,7 @@ const relatedWithin = time.Minute
 //	the trouble of                   belongs to the trouble of
 //	a zone                           the same zone at another node, if it is open or ended within newIncidentAfter
 //	a drain                          something that the drain covers: the operator reacts to that trouble
+//	a drain of an uplink             the same drain under another name: the upstreams were edited
 //	an uplink, a service             its failing upstream, unless the uplink or service failed long before
 //	an uplink, a service, upstream   a drain that covers it: there is maintenance
 //	a service                        its uplink, while that trouble lasts
@@ -84,9 +85,10 @@ func (p *trouble) findParent(sorted []*trouble) *trouble {
 		})
 
 	case p.kind == Override:
-		return first(func(q *trouble) bool {
+		isItsCause := func(q *trouble) bool {
 			return q.kind == Verdict && (p.covers(q) || p.on == q.on) && q.start.Before(p.start) && q.activeAt(p.start)
-		})
+		}
+		return first(isItsCause, p.isSameDrain)
 
 	case p.kind == Cut:
 		return first(func(q *trouble) bool { return q.kind == Cut && p.isRelated(q) && q.activeAt(p.start) })
@@ -122,6 +124,19 @@ func (p *trouble) findParent(sorted []*trouble) *trouble {
 		}
 	}
 	return nil
+}
+
+// isSameDrain reports whether q sorts before the drain of an uplink, and comes from the same order.
+func (p *trouble) isSameDrain(q *trouble) bool {
+	ofUplinks := q.kind == Override && strings.HasPrefix(p.on, "uplink:") && strings.HasPrefix(q.on, "uplink:")
+	if !ofUplinks || p.colo != q.colo || compareTroubles(q, p) >= 0 {
+		return false
+	}
+
+	own := p.events[0]
+	return slices.ContainsFunc(q.events, func(e Event) bool {
+		return e.Number == own.Number && e.Issuer == own.Issuer && e.Reason == own.Reason
+	})
 }
 
 // isLink reports whether the trouble is a verdict on an uplink, a service or addresses.

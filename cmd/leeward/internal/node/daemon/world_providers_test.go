@@ -19,7 +19,7 @@ import (
 //	stop NODE, start NODE
 //	fail KIND ON, mend     a fault begins, or ends
 //	gives SERVERS TIME     all nodes give these servers to the visitors of a for this time, and move no others
-//	lists NODE TARGET      status has only this drain; void: only a warning about it
+//	lists NODE TARGET      status has only this drain, and one incident; void: only a warning about it
 //	wait TIME
 //
 // Nobody is paged, and in the end no incident is open.
@@ -108,6 +108,9 @@ func (r *rewiring) do(words []string) {
 	case "lists":
 		if list := r.nodes[words[1]].status().Overrides; len(list) != 1 || list[0].Target != words[2] {
 			r.t.Errorf("%s: got %+v", words, list)
+		}
+		if open := r.nodes[words[1]].status().Incidents; len(open) != 1 {
+			r.t.Errorf("%s: want one incident, got %+v", words, open)
 		}
 	case "void":
 		status := r.nodes[words[1]].status()
