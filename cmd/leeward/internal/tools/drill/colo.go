@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
+	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/output"
 	"leeward/dnsserver"
 	"leeward/internal/release"
@@ -34,6 +36,16 @@ func (d *drill) readColo(s *site, name string) error {
 	s.addresses = util.Map(plan.Servers, addressOf)
 	s.primary, s.standby = serversIn(plan, colo), receivers(plan)
 	d.result.Colo, d.result.Moves = colo, plan.Moves
+	return nil
+}
+
+// testNotColo returns an error if the name of a colo was given in place of a site.
+func testNotColo(name string, colos []api.Colo) error {
+	for _, c := range colos {
+		if strings.EqualFold(c.Name, name) {
+			return &failure{c.Name + " is a colo, not a site", "leeward drill SITE --colo " + c.Name}
+		}
+	}
 	return nil
 }
 

@@ -94,6 +94,10 @@ func (s *site) conflict(o api.Override, before time.Time) error {
 		return nil
 	}
 
+	if o.Action == string(steering.Undrain) {
+		return &failure{address + " is still getting its clients", "repeat the drill when its ramp has ended"}
+	}
+
 	state := "is drained"
 	if o.Action == api.Planned {
 		state = "will soon be drained"

@@ -99,6 +99,8 @@ func (d *drill) findSite(ctx context.Context) (*site, error) {
 		if err := d.readPolicy(s, known.Name); err != nil {
 			return nil, err
 		}
+	} else if err := testNotColo(bare(s.public), d.status.Colos); err != nil {
+		return nil, err
 	}
 	if s.public == s.policy.Name {
 		s.public = d.publicName(ctx, s.policy)
