@@ -15,6 +15,7 @@ import (
 	"leeward/cmd/leeward/internal/tools/change"
 	initsetup "leeward/cmd/leeward/internal/tools/setup"
 	"leeward/dnsserver/interop/testenv"
+	"leeward/internal/util"
 )
 
 // The set-ups that leeward init writes for two and three servers.
@@ -57,6 +58,27 @@ func paceOfInit(t *testing.T) (p pace) {
 	p.timeout, err = time.ParseDuration(find(zone, `timeout=(\w+)`))
 	must(err)
 	return p
+}
+
+func TestTierHasRecordsOfInit(t *testing.T) {
+	inWorld(t, mustParse(t, jobsSetup+"check=url"), 1, func(w *world) {
+		colos := util.Map(letters(w.setup.servers), func(colo string) string {
+			return colo + "=" + webAddr(colo+"1").String() + ",location=Amsterdam"
+		})
+		dir := t.TempDir()
+		plan, err := initsetup.Parse("example.com", "", colos)
+		w.must(err)
+		w.must(plan.Complete("http://203.0.113.80/", ""))
+		w.must(plan.Write(change.Host{Out: io.Discard, Result: new(api.SetupResult)}, dir))
+		zone, err := os.ReadFile(filepath.Join(dir, "zones/example.com.zone"))
+		w.must(err)
+
+		records := regexp.MustCompile(`(?m)^(_steer\.)?www\s.*\n`).FindAllString(string(zone), -1)
+		want := regexp.MustCompile(`[ \t]+(IN[ \t]+)?`).ReplaceAllString(strings.Join(records, ""), " ")
+		if got := w.setup.tierRecords(); got != want {
+			t.Errorf("the worlds have\n%s\ninit writes\n%s", got, want)
+		}
+	})
 }
 
 // The promises allow moves and alarms for any fault. These events must cause few or none.

@@ -34,6 +34,7 @@ type removal struct {
 	*world
 	old      string   // the host at which the old disk runs; "": none
 	messages []string // since the first command
+	restarts bool     // each change restarts the node, even if a reload is enough
 }
 
 func inRemoval(t *testing.T, nodes string, run func(*removal)) {
@@ -62,7 +63,7 @@ func (r *removal) keyring(host string) config.Keyring {
 	return state.Directory(cfg.State.Directory).Keyring(cfg.Cluster)
 }
 
-// install gives a host a configuration and keys. It gets a new process only if a reload is not enough.
+// install gives a host a configuration and keys. By default, it restarts only if a reload is not enough.
 func (r *removal) install(host, text string, keys config.Keyring) {
 	r.write(host, "leeward.yaml", text)
 	names, texts := keys.Texts("gossip.key")
@@ -73,7 +74,7 @@ func (r *removal) install(host, text string, keys config.Keyring) {
 		}
 	}
 
-	if n := r.nodes[host]; n.serves() {
+	if n := r.nodes[host]; n.serves() && !r.restarts {
 		_, err := n.daemon.Reload(api.ReloadRequest{ConfigToo: true})
 		r.must(err)
 		if !n.daemon.settings.Outdated() {
@@ -209,6 +210,7 @@ func TestWorldsKeepRemovedServerOut(t *testing.T) {
 	for i, row := range []struct {
 		nodes               string
 		isReplaced, isAlive bool
+		restarts            bool
 		bootsAfter          int    // this many commands
 		bootsAt             string // a host
 		pause               time.Duration
@@ -224,6 +226,7 @@ func TestWorldsKeepRemovedServerOut(t *testing.T) {
 		{nodes: "ab", isReplaced: true, bootsAfter: 2, bootsAt: "b"},
 		{nodes: "abc", isReplaced: true, bootsAfter: 2, bootsAt: elsewhere},
 		{nodes: "abc", isReplaced: true, bootsAfter: 3, bootsAt: "b"},
+		{nodes: "abc", isReplaced: true, restarts: true, bootsAfter: 1, bootsAt: "b"},
 		{nodes: "abc", isReplaced: true, isAlive: true, bootsAfter: never},
 		{
 			nodes: "ab", isReplaced: true, isAlive: true, bootsAfter: never, pause: minutes,
@@ -240,6 +243,7 @@ func TestWorldsKeepRemovedServerOut(t *testing.T) {
 				testenv.Long(t)
 			}
 			inRemoval(t, row.nodes, func(r *removal) {
+				r.restarts = row.restarts
 				if row.isAlive {
 					r.nodes["b"].mayEnd = true
 				} else {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"leeward/cluster/probe"
+	initsetup "leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
 	"leeward/steering"
@@ -263,9 +264,12 @@ func (s *setup) tierConfiguration() string {
 
 // coloOfInit returns an entry of colos, as leeward init writes it.
 func (s *setup) coloOfInit(colo string, servers []netip.Addr) string {
-	quoted := util.Map(servers, func(a netip.Addr) string { return `"` + a.String() + `"` })
-	return fmt.Sprintf("- {name: %s, upstreams: [%s], addresses: [%s], location: {lat: 0, lon: %d}}\n",
-		colo, s.upstreamOf[colo], strings.Join(quoted, ", "), s.longitude(colo))
+	c := initsetup.Colo{
+		Name:      colo,
+		Providers: []string{s.upstreamOf[colo]},
+		Location:  &steering.Location{Lon: float64(s.longitude(colo))},
+	}
+	return "- " + c.Entry(servers, true) + "\n"
 }
 
 // tierRecords returns the records of www.
