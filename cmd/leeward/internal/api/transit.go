@@ -4,10 +4,10 @@ package api
 // reason on, so it serves as a code, and its words must stay.
 const (
 	// ReasonArriving keeps clients from a new address until all running nodes have its colo, and it passes its checks.
-	ReasonArriving = "new: waits for leeward sync and for its checks"
+	ReasonArriving = "being added by leeward node"
 
 	// ReasonLeaving keeps clients from an address or a colo until no name has it, and no node probes it.
-	ReasonLeaving = "retired: waits for leeward sync"
+	ReasonLeaving = "being retired by leeward node"
 )
 
 // IsTransit reports whether a drain with this reason ends by itself.

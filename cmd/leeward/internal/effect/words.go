@@ -517,6 +517,13 @@ func (r *Report) maintenance(groups []*group) string {
 		return ": " + r.causes(groups)
 	}
 
+	switch last.Reason {
+	case api.ReasonArriving:
+		return ", while " + placeInWords(last.Place) + " is being added"
+	case api.ReasonLeaving:
+		return ", while " + placeInWords(last.Place) + " is being retired"
+	}
+
 	until := ""
 	if !last.Until.IsZero() {
 		layout := "15:04 UTC"
@@ -526,6 +533,14 @@ func (r *Report) maintenance(groups []*group) string {
 		until = " until " + last.Until.UTC().Format(layout)
 	}
 	return until + ": " + cmp.Or(last.Reason, r.causes(groups))
+}
+
+// placeInWords returns a place as the subject of a sentence, such as "192.0.2.10" or "colo ams".
+func placeInWords(place steering.Place) string {
+	if label, ok := place.Single(); ok {
+		return label
+	}
+	return strings.Replace(string(place), ":", " ", 1)
 }
 
 func (r *Report) affects(place steering.Place, groups []*group) bool {

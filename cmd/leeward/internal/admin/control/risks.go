@@ -86,7 +86,7 @@ func (c *Control) memberProblems(f *api.Findings) {
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
 		isMember := slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == name })
 		if !isMember && !c.Membership.Explains(name) {
-			reportAbsent(f, name, "not heard", hostOf(needed[name]))
+			c.reportUnheard(f, name, hostOf(needed[name]))
 		}
 	}
 
@@ -157,13 +157,23 @@ func (c *Control) hostOfOnlyPeer() trouble.Site {
 	return hostOf(peers[0].Addrs)
 }
 
-func reportAbsent(f *api.Findings, node, how string, host trouble.Site) {
-	f.Add(trouble.NodeGone, node, "node %s is %s, so resolvers may have one name server less", node, how).
-		At(host).
+// reportUnheard reports a needed node that is no member. If it is listed, it may never have joined.
+func (c *Control) reportUnheard(f *api.Findings, node string, host trouble.Site) {
+	found := reportAbsent(f, node, "not heard", host)
+	if len(c.listedNodes()) > 0 {
+		found.Do("if %s has never joined, run leeward join --print on %s, and paste that line on %[1]s into: %[3]s. "+
+			"Otherwise %[4]s", node, c.Config.Node.Name, supervisor.Here().Join, found.Finding.Do)
+	}
+}
+
+func reportAbsent(f *api.Findings, node, how string, host trouble.Site) api.Added {
+	found := f.Add(trouble.NodeGone, node, "node %s is %s, so resolvers may have one name server less", node, how)
+	found.At(host).
 		Do("see whether %s runs: %s. If not, start it. "+
 			"If it is gone for good, set up a new server, and run on another node: "+
 			"leeward node replace %[1]s NEW-ADDRESS. "+
 			"To do without it and its failover: leeward node remove %[1]s", node, supervisor.Here().Status)
+	return found
 }
 
 // nameServers remembers the addresses of the members that are name servers, because the cluster forgets a stopped node

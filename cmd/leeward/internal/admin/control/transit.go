@@ -1,8 +1,10 @@
 package control
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,6 +28,9 @@ const (
 
 	// noResultAfter is the time without a vote on an IPv6 address that shows that no node can probe it.
 	noResultAfter = 30 * time.Second
+
+	// mostHomesSought limits the zones whose home is looked up for one drain, because each lookup lists all copies.
+	mostHomesSought = 10
 )
 
 // transit is what a node knows about the place of such a drain.
@@ -70,6 +75,9 @@ func (t transit) awaits() awaited {
 	}
 	return awaitsNothing
 }
+
+// isConfigEdited reports whether the configuration has a new place, or no longer has a retired one.
+func (t transit) isConfigEdited() bool { return t.configured == t.arrives() }
 
 // waited returns the time since the last client has left.
 func (t transit) waited(now time.Time) time.Duration {
@@ -198,8 +206,10 @@ func (c *Control) settleTransits(view *dnsserver.View) {
 }
 
 // transitProblems says what the drains wait for. A node that stays unsynced has a risk of its own.
+// The status shows no advice for a note, so the text has the next step.
 func (c *Control) transitProblems(f *api.Findings) {
-	for _, t := range c.transits(c.Server.View()) {
+	view := c.Server.View()
+	for _, t := range c.transits(view) {
 		kind, place, role := trouble.DrainWaits, string(t.drain.Place), "retired"
 		if t.awaits() != awaitsSync && t.waited(c.Cluster.Time()) > transitPatience {
 			kind = trouble.DrainStuck
@@ -211,10 +221,10 @@ func (c *Control) transitProblems(f *api.Findings) {
 		const format = "%s is %s, and stays drained until %s"
 		switch t.awaits() {
 		case awaitsSync:
-			f.Add(kind, place, format, place, role, "you have run leeward sync on "+firstOf(t.unsynced))
+			f.Add(kind, place, format, place, role, awaitedSync(t.unsynced, c.Cluster.Members()))
 		case awaitsEdit:
-			f.Add(kind, place, format, place, role, "the zones and the configuration are edited").
-				Do("if leeward node has ended on %s, run it again, and edit the names that it lists", t.drain.Issuer)
+			f.Add(kind, place, format, place, role, c.awaitedEdit(t, view)).
+				Do("repeat the leeward node command on %s, and edit the names that it lists", c.editors(t, view))
 		case awaitsChecks:
 			f.Add(kind, place, format, place, role, "it passes its checks").
 				Do("see what the probes of the new server find: leeward status --votes")
@@ -223,28 +233,69 @@ func (c *Control) transitProblems(f *api.Findings) {
 	}
 }
 
-// excuseUnsynced turns the warnings into notes that are usual between leeward node and leeward sync.
-func (c *Control) excuseUnsynced(f *api.Findings) {
-	isUnderWay := func(t transit) bool {
-		return t.awaits() == awaitsSync && t.waited(c.Cluster.Time()) <= transitPatience
-	}
-	if !slices.ContainsFunc(c.transits(c.Server.View()), isUnderWay) {
-		return
+// awaitedSync says what ends the wait for some unsynced nodes.
+func awaitedSync(nodes []string, members []cluster.Member) string {
+	var running, down, steps []string
+	for _, name := range nodes {
+		runs := func(m cluster.Member) bool {
+			return m.Name == name && (m.State == cluster.Alive || m.State == cluster.Suspect)
+		}
+		if slices.ContainsFunc(members, runs) {
+			running = append(running, name)
+		} else {
+			down = append(down, name)
+		}
 	}
 
-	members := util.Map(c.Cluster.Members(), func(m cluster.Member) string { return m.Name })
-	f.Excuse(func(kind trouble.Kind, subject string) bool {
-		switch kind {
-		case trouble.Network, trouble.VotesIgnored, trouble.NS, trouble.NameServer:
-			return true
-		case trouble.Settings:
-			return subject == "cluster.nodes"
-		case trouble.NodeGone, trouble.FollowedAbsent:
-			return !slices.Contains(members, subject) // it joins after the sync
-		default:
-			return false
-		}
+	if len(running) > 0 {
+		steps = append(steps, "you have run leeward sync on "+firstOf(running))
+	}
+	if len(down) > 0 {
+		steps = append(steps, fmt.Sprintf("all nodes have the new settings. Down or never joined: %s. "+
+			"Start such a node and run leeward sync there, or leeward join if it is new. "+
+			"If it is gone for good: leeward node remove %s", firstOf(down), down[0]))
+	}
+	return strings.Join(steps, ", and ")
+}
+
+// awaitedEdit says which edit is missing, and where to make it. A drain does not record which command ordered it.
+func (c *Control) awaitedEdit(t transit, view *dnsserver.View) string {
+	hosts := c.editors(t, view)
+	switch {
+	case !t.isConfigEdited():
+		return "leeward node has edited the configuration on " + hosts + ". If that command has ended, repeat it"
+	case !t.arrives():
+		return "no zone has it. On " + hosts + ", repeat your command: leeward node remove, or leeward node replace"
+	}
+
+	addr, _ := t.drain.Place.Address()
+	return fmt.Sprintf("a zone has it. On %s, repeat your leeward node command, such as: leeward node add %s=%s",
+		hosts, view.Network.ColoName(view.Network.UplinkOf(addr)), addr)
+}
+
+// editors names the hosts with the files that a drain waits for.
+func (c *Control) editors(t transit, view *dnsserver.View) string {
+	cl := c.Settings.InForce().Config.Cluster
+	if !t.isConfigEdited() || cl == nil {
+		return t.drain.Issuer
+	}
+
+	// Any zone with a server in a colo may get a new one.
+	addr, _ := t.drain.Place.Address()
+	origins := c.steered.zonesWith(func(a netip.Addr) bool {
+		return a == addr || t.arrives() && view.Network.UplinkOf(a) != steering.NoUplink
 	})
+
+	var homes []string
+	for _, origin := range origins[:min(len(origins), mostHomesSought)] {
+		if z := view.Zones.Zone(origin); z != nil {
+			homes = util.AppendNew(homes, c.homeOf(z, cl))
+		}
+	}
+	if len(homes) == 0 {
+		return "the node with the zone files"
+	}
+	return firstOf(homes)
 }
 
 // steeredAddresses remembers the addresses of steered names, so that only changed zones are searched again.
@@ -275,6 +326,22 @@ func (s *steeredAddresses) has(set *zones.Set, addr netip.Addr) bool {
 		}
 	}
 	return false
+}
+
+// zonesWith returns the sorted zones in which a steered address matches, as of the last call of has.
+func (s *steeredAddresses) zonesWith(matches func(netip.Addr) bool) (origins []zones.Name) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for origin, addrs := range s.byZone {
+		for addr := range addrs {
+			if matches(addr) {
+				origins = append(origins, origin)
+				break
+			}
+		}
+	}
+	slices.SortFunc(origins, zones.Name.Compare)
+	return origins
 }
 
 // forget frees the memory of old zones.

@@ -214,6 +214,7 @@ func TestWorldAddsAServer(t *testing.T) {
 		j.sync("bc")
 		j.expectShares(30*time.Second, before)
 		j.expectStatus("until it passes its checks")
+		j.expectStatus(", while 100.66.0.22 is being added")
 
 		switchOn()
 		j.expectArrival("b2")
@@ -281,6 +282,44 @@ func TestWorldTellsOfAnUnfinishedJob(t *testing.T) {
 
 		j.sync("bc")
 		j.expectMessages(6*time.Minute, "ended.*another network", "until it passes its checks")
+	})
+}
+
+func TestWorldNamesTheMissingEdit(t *testing.T) {
+	inJob(t, "url", "a1 b1 c1", func(j *job) {
+		j.order(api.DrainRequest{Target: "100.66.0.22", Reason: api.ReasonArriving, Ahead: true, Force: true})
+		j.expectMessages(5 * time.Second)
+		j.expectStatus("until leeward node has edited the configuration on ns-a")
+
+		j.web = append(j.web, "b2")
+		j.sync("abc")
+		j.expectMessages(5 * time.Second)
+		j.world.expectStatus("On ns-[abc], repeat .*: leeward node add b=100.66.0.22", true)
+
+		j.order(api.DrainRequest{Target: "colo:c", Reason: api.ReasonLeaving})
+		j.expectMessages(5 * time.Second)
+		j.expectStatus(", while colo c is being retired")
+	})
+}
+
+func TestWorldRetiresWithoutSomeNodes(t *testing.T) {
+	inJob(t, "url", "a1 b1 b2 c1 d1", func(j *job) {
+		j.setup.nodes = "abcd" // d never joins
+		j.retire(webAddr("b2").String(), "b2")
+		j.sync("b")
+		j.halt("c", true)
+		j.messagesWithin(time.Minute)
+
+		top := j.topOfStatus("a")
+		for _, want := range []string{
+			"until all nodes have the new settings. Down or never joined: ns-c, ns-d. ",
+			"- if ns-d has never joined, run leeward join --print on ns-a, and paste that line on ns-d into: ",
+			"- see whether ns-c runs",
+		} {
+			if !strings.Contains(top, want) {
+				j.t.Errorf("the status lacks %q:\n%s", want, top)
+			}
+		}
 	})
 }
 

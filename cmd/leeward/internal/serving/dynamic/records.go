@@ -464,7 +464,8 @@ func (r *Records) Problems(f *api.Findings, gossipPort uint16) {
 	if names, _ := r.awaited.Load().(string); names != "" && r.served.Load().missing {
 		f.Add(trouble.LacksRecords, trouble.ThisNode,
 			"names and types that are not in the zone files get SERVFAIL until this node hears from %s", names).
-			Do("start %s, and open port %d (UDP and TCP) between the nodes. Only in a new cluster: leeward recover --new",
+			Do("on %s, run leeward join if it has never joined, or else start Leeward. Open port %d (UDP and TCP) "+
+				"between the nodes. To go on without that, and only in a new cluster: leeward recover --new",
 				names, gossipPort)
 	}
 

@@ -326,7 +326,7 @@ func (f *Follower) reportAbsent(to *api.Findings, node string) {
 		kind, subject = trouble.Records, missingZones
 	}
 	to.Add(kind, subject, "zones.follow names node %s, which has not joined", node).
-		Do("start %s, or correct zones.follow on %s", node, f.opts.Node)
+		Do("if %s is new, run leeward join there. Otherwise start it, or correct zones.follow on %s", node, f.opts.Node)
 }
 
 // reportLost reports a zone whose file is gone with the disk of a followed node, or with a restored snapshot.
