@@ -329,7 +329,13 @@ func (r *Report) clientsStay(t target) bool { return r.keepsClients(t) || r.hasN
 func (r *Report) hasNeighbour(t target) bool {
 	v := r.facts.View.Verdicts
 	uplink := v.On(t.reach, steering.Run{Uplink: t.run.Uplink})
-	isServer := !t.reach.ByAddress() && !t.left && !t.avoided && uplink.Usable()
+	isServer := !t.left && !t.avoided && uplink.Usable()
+	if t.reach.ByAddress() {
+		// An address that is outside all colos, or that the policy names, has a ColoIndex after those of the network.
+		isInColo := int(t.run.Colo) < len(r.facts.View.Network.Colos())
+		takesOver := func(other target) bool { return other.run.Colo == t.run.Colo && other.healthy() }
+		return isServer && isInColo && util.Count(r.targets(t.reach), takesOver) >= max(t.reach.Policy().Min, 1)
+	}
 	return isServer && t.reach.RowOf(t.run.Colo, v) == steering.RowHealthy && !t.reach.Lossy(t.run.Colo, v)
 }
 

@@ -383,3 +383,22 @@ func TestWorldFailsOverBeforeSync(t *testing.T) {
 		j.expectShares(time.Second, map[string]int{"a1": 100, "b1": 100, "b2": 0, "c1": 0})
 	})
 }
+
+// One dead server of two moves nobody. So the loss of its colo is worse, and is a message of its own.
+func TestWorldColoFollowsItsServer(t *testing.T) {
+	eachJob(t, "a1 b1 b2 c1", func(j *job) {
+		for _, step := range []struct{ server, level string }{{"b1", api.EffectAtRisk}, {"b2", api.EffectMoved}} {
+			j.switchOff(step.server)
+			time.Sleep(time.Minute)
+			if got := j.nodes["a"].status().Effect.Level; got != step.level {
+				j.t.Errorf("without %s, the level is %s, want %s", step.server, got, step.level)
+			}
+		}
+
+		j.referee.notesLock.Lock()
+		defer j.referee.notesLock.Unlock()
+		if len(j.referee.notes) != 2 {
+			j.t.Errorf("got %d messages, want one for each failure", len(j.referee.notes))
+		}
+	})
+}

@@ -123,10 +123,18 @@ func (n *node) checkHome(z *change.Zone) error {
 		"If that node is down, first run here: leeward zone convert %[1]s --to file", z.Name(), n.homeOf(z))
 }
 
-// testSite returns an error unless each server has the site.
+// testSite returns an error unless each server has the site. A colo that is down must not prevent new sites.
 func (n *node) testSite(ctx context.Context, s site, p siteState, confirm Confirm) error {
 	if err := n.checkHome(s.zone); err != nil {
 		return err
+	}
+
+	down := util.Filter(p.addresses, n.isInDeadColo)
+	isAmongColos := p.policy.servers() == nil
+	if isAmongColos && len(down) > 0 && len(down) < len(p.addresses) {
+		n.Printf("warning: not tested, because its colo is down: %s. "+
+			"It gets the site's visitors once it passes the check\n", series(down))
+		p.addresses = without(p.addresses, down)
 	}
 	passed := n.try(ctx, p.trialsAt(s, p.addresses))
 

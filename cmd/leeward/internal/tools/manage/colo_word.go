@@ -137,6 +137,21 @@ func (c givenColo) serversFor(sites coloSites) []netip.Addr {
 	return usable
 }
 
+// warnOfLostDrains names the drained providers that the colo gives up.
+func (c givenColo) warnOfLostDrains() {
+	if c.isNew || !c.hasOtherProviders() {
+		return
+	}
+
+	network := c.n.cfg.Network
+	for _, old := range network.UpstreamsOf(uplinksIn(network, c.Name)[0]) { // new providers need a single uplink
+		if len(c.n.drainsOf(steering.Place("upstream:"+old))) > 0 && !slices.Contains(c.Providers, old) {
+			c.n.Printf("warning: without %s, %s leaves the drain of that provider. "+
+				"To keep its clients away: leeward drain colo:%[2]s\n", old, c.Name)
+		}
+	}
+}
+
 // review names new providers. If the colo has a new location, it prints the shares of all colos.
 func (c givenColo) review(next *config.Config) error {
 	for _, provider := range c.Providers {
@@ -144,6 +159,7 @@ func (c givenColo) review(next *config.Config) error {
 			c.n.Printf("%s is a new provider. The others are %s.\n", provider, util.Series(known, "and"))
 		}
 	}
+	c.warnOfLostDrains()
 	if !c.hasOtherLocation() {
 		return nil
 	}

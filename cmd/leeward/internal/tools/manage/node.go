@@ -147,6 +147,12 @@ func (n *node) nodesIn(colo string) []server {
 	return util.Filter(n.listed(), func(s server) bool { return s.Colo == colo })
 }
 
+func (n *node) isInDeadColo(a netip.Addr) bool {
+	colo := n.coloOf(a)
+	isDead := func(c api.Colo) bool { return c.Name == colo && c.Verdict == steering.Down }
+	return slices.ContainsFunc(n.status.Colos, isDead)
+}
+
 // getsClients reports whether an address is in service for any site.
 func (n *node) getsClients(a netip.Addr) bool {
 	isOut := func(verdict steering.State) bool { return verdict == steering.Down || verdict == steering.Drained }

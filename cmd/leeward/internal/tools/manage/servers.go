@@ -201,7 +201,7 @@ func ReplaceNode(ctx context.Context, h change.Host, oldWord, newWord string) er
 	}
 	if !n.mentions(old) && isListed {
 		n.Printf("%s has replaced %s already.\n", newWord, oldWord)
-	} else if !n.mentions(old) {
+	} else if !n.mentions(old) && !slices.ContainsFunc(old.Addresses, n.cfg.Network.Probes) {
 		n.Printf("No node and no record has %s, and %s is in use already. "+
 			"If you meant the opposite: leeward node replace %[2]s %[1]s\n", oldWord, newWord)
 	}
