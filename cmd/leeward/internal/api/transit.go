@@ -1,7 +1,7 @@
 package api
 
-// The reasons of the drains that leeward node orders, and that the nodes end by themselves. Nodes of all releases pass a
-// reason on, so it serves as a code, and its words must stay.
+// The reasons of the drains that leeward node orders, and that the nodes end by themselves. Nodes of all releases pass
+// a reason on, so it serves as a code, and its words must stay.
 const (
 	// ReasonArriving keeps clients from a new address until all running nodes have its colo, and it passes its checks.
 	ReasonArriving = "being added by leeward node"

@@ -27,8 +27,8 @@ type coloSite struct {
 // coloSites is a list of such names.
 type coloSites []coloSite
 
-// findColoSites returns the names that have addresses in several uplinks, or in one and a policy of their own. It leaves
-// out name servers, and the names that sources write.
+// findColoSites returns the names that have addresses in several uplinks, or in one and a policy of their own. It
+// leaves out name servers, and the names that sources write.
 func findColoSites(network *steering.Network, zones []*change.Zone) (sites coloSites) {
 	isLeftOut := map[string]bool{}
 	for _, z := range zones {

@@ -94,7 +94,8 @@ func (n network) keys(port string) string {
 	return text + "check: {type: tcp, port: " + port + "}\n"
 }
 
-// limits says what the nodes cannot find out with these colos and providers. docs/reference/verdicts.md has the reasons.
+// limits says what the nodes cannot find out with these colos and providers.
+// docs/reference/verdicts.md has the reasons.
 func (n network) limits() (list []string) {
 	var unnamed, uses []string
 	for _, c := range n {

@@ -109,7 +109,8 @@ func (s Plan) printCopy(out io.Writer, dir string, own []netip.Addr) {
 		if i == 0 {
 			copied = append(util.Filter(s.primaryFiles(true), func(f file) bool { return !f.isZone() }), file{Name: "zones"})
 		}
-		files := strings.Join(util.Map(copied, func(f file) string { return ShellWord(filepath.Join(dir, f.Name)) }), " ")
+		paths := util.Map(copied, func(f file) string { return ShellWord(filepath.Join(dir, f.Name)) })
+		files := strings.Join(paths, " ")
 
 		switch here := len(among(own, h.v4, h.v6, h.local)) > 0; {
 		case here && IsConfigDirectory(dir):
