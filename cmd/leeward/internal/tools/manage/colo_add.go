@@ -71,7 +71,7 @@ func planGrowth(n *node, word string) (g growth, err error) {
 	}
 
 	if len(g.Addresses()) > 0 {
-		g.chooseSites()
+		g.sites, g.leftOut = g.sitesFor(g.Addresses())
 		if len(g.sites.usable(g.Addresses())) == 0 {
 			return g, change.Refuse("nothing was changed: no site would get these servers. Edit the files by hand: "+
 				"docs/guides/uplinks.md%s", strings.TrimRight(listOf(g.leftOut), " \n"))
@@ -83,36 +83,6 @@ func planGrowth(n *node, word string) (g growth, err error) {
 		return g, err
 	}
 	return g, g.chooseNode()
-}
-
-// chooseSites decides which names get the servers. The first row that fits applies:
-//
-//	the name                                             gets them
-//	has a policy that lists addresses                    no
-//	has a policy that would not use the colo             no
-//	has the usual servers of the colo, if it has some    yes
-//	has the usual servers of all colos                   yes
-//	any other                                            no
-func (g *growth) chooseSites() {
-	usual := without(g.n.coloSites.usual().addresses, g.Addresses())
-	if beside := g.n.inColo(g.Name, usual); len(beside) > 0 {
-		usual = beside
-	}
-
-	for _, s := range g.n.coloSites {
-		switch needed := s.usable(usual); {
-		case s.policy.listsAddresses() || !s.policy.uses(g.Name):
-			g.leftOut = append(g.leftOut, bare(s.name)+": its policy lists its targets")
-		case len(needed) > 0 && isSubset(needed, s.addresses):
-			g.sites = append(g.sites, s)
-		default:
-			g.leftOut = append(g.leftOut, bare(s.name)+": it has other servers than most sites")
-		}
-	}
-
-	if len(g.n.cfg.Colos) == 1 {
-		g.leftOut = append(g.leftOut, "names without a policy, except www: with one colo, they are not steered")
-	}
 }
 
 // place finds the location of a new colo, or the uplinks of new servers.

@@ -3,6 +3,7 @@ package manage
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -70,8 +71,10 @@ func (t turnover) checkSuccessors(m move) error {
 			return errOtherColo(next, other, colo)
 		}
 
+		keepsFamily := slices.ContainsFunc(m.moved(slices.Collect(maps.Keys(m.to))), sameFamily(old))
 		for _, s := range t.n.coloSites.with(old) {
-			if len(m.moved(t.n.inColo(colo, s.addresses))) == 0 {
+			left := m.moved(t.n.inColo(colo, s.addresses))
+			if len(left) == 0 || (keepsFamily && !slices.ContainsFunc(left, sameFamily(old))) {
 				return change.Refuse("nothing was changed: %s would have no server left in %s. "+
 					"First replace the one that it has: leeward node replace %s NEW", bare(s.name), colo, old)
 			}
@@ -165,6 +168,15 @@ func renumberColo(ctx context.Context, n *node, colo, list string) error {
 	if err != nil {
 		return err
 	}
+	growing, leftOut := c.sitesFor(m.further)
+	m.furtherOf = map[string][]netip.Addr{}
+	for _, s := range growing {
+		m.furtherOf[s.name] = s.usable(m.further)
+	}
+	if unused := without(m.further, growing.usable(m.further)); len(unused) > 0 {
+		return change.Refuse("nothing was changed: no site would get %s%s", series(unused), listOf(leftOut))
+	}
+
 	t := turnoverOf(m)
 	hasNewPrefixes := len(n.inColo("", t.added)) > 0
 	if hasNewPrefixes && len(t.gone) > 0 {
@@ -179,7 +191,11 @@ func renumberColo(ctx context.Context, n *node, colo, list string) error {
 	job := job{node: n, again: "leeward node replace " + colo + " " + setup.ShellWord(list), review: c.review}
 	job.forOtherHomes = singleCommands(m, colo)
 	job.editColo = func(e coloEditor) { e.describe(c.Colo) }
-	return job.replace(ctx, m, t)
+	if err := job.replace(ctx, m, t); err != nil {
+		return err
+	}
+	job.printLeftOut(m.further, leftOut)
+	return nil
 }
 
 // moveOf returns the move that gives a colo new web servers. A node moves if ns= says so, or with its web server.

@@ -20,8 +20,9 @@ import (
 // coloSite is a name that is steered among the addresses of colos. Its policy may be one above the name, or "".
 type coloSite struct {
 	siteState
-	name    string
-	records []edit.Record // with its addresses
+	name     string
+	records  []edit.Record // with its addresses
+	getsMail bool          // an MX record names it
 }
 
 // coloSites is a list of such names.
@@ -30,13 +31,16 @@ type coloSites []coloSite
 // findColoSites returns the names that have addresses in several uplinks, or in one and a policy of their own. It
 // leaves out name servers, and the names that sources write.
 func findColoSites(network *steering.Network, zones []*change.Zone) (sites coloSites) {
-	isLeftOut := map[string]bool{}
+	isLeftOut, getsMail := map[string]bool{}, map[string]bool{}
 	for _, z := range zones {
 		for _, r := range z.Records {
 			if name, isOfSource := strings.CutPrefix(r.Name, "_source."); isOfSource {
 				isLeftOut[name] = true
 			} else if r.Type == dns.TypeNS {
 				isLeftOut[r.Data] = true
+			} else if r.Type == dns.TypeMX {
+				_, host, _ := strings.Cut(strings.ToLower(r.Data), " ")
+				getsMail[host] = true
 			}
 		}
 	}
@@ -58,7 +62,7 @@ func findColoSites(network *steering.Network, zones []*change.Zone) (sites coloS
 			isKnownSite := policies[name] != "" || isSiteOfLastColo(network, name)
 			isSite := uplinks > 1 || (uplinks == 1 && isKnownSite)
 			if isSite && !state.policy.isNone() {
-				sites = append(sites, coloSite{state, name, byName[name]})
+				sites = append(sites, coloSite{state, name, byName[name], getsMail[name]})
 			}
 		}
 	}
@@ -77,6 +81,8 @@ func uplinksOf(network *steering.Network, addresses []netip.Addr) []steering.Upl
 }
 
 func (s coloSite) has(a netip.Addr) bool { return slices.Contains(s.addresses, a) }
+
+func (s coloSite) isWeb() bool { return isWWW(s.name) || isWebURL(s.policy.get("check")) }
 
 // asModel returns the servers and the choice of the site, for a policy that has a check.
 func (s coloSite) asModel(n *node) siteState {
@@ -118,13 +124,15 @@ func (sites coloSites) usable(addresses []netip.Addr) []netip.Addr {
 // usual returns a site with the servers that most web sites have, and with the policy that most of those have. Its zone
 // is nil if there are no sites.
 func (sites coloSites) usual() (best coloSite) {
-	isWeb := func(s coloSite) bool { return isWWW(s.name) || isWebURL(s.policy.get("check")) }
 	choice := func(s coloSite) string { return cmp.Or(s.policy.choice(), nearest.choice()) }
 	uses, isOfWeb := map[string]int{}, map[string]bool{}
 	for _, s := range sites {
+		if strings.HasPrefix(s.name, "*.") { // Add copies wildcards, so their number says nothing
+			continue
+		}
 		uses[s.key()]++
 		uses[s.key()+choice(s)]++
-		isOfWeb[s.key()] = isOfWeb[s.key()] || isWeb(s)
+		isOfWeb[s.key()] = isOfWeb[s.key()] || s.isWeb()
 	}
 
 	var bestRank []int

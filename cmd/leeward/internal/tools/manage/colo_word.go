@@ -122,6 +122,46 @@ func (c givenColo) hasOtherLocation() bool {
 	return c.Location != nil && (!isKnown || *c.Location != c.n.cfg.Colos[at].Location)
 }
 
+// sitesFor returns the names that get further servers in the colo, and the others with the reason. The first row that
+// fits applies:
+//
+//	the name                                                              gets them
+//	has a policy that lists addresses, or would not use the colo          no
+//	is a mail server, and no web site                                     no
+//	has the usual servers of all colos                                    yes
+//	has those of this colo, and of each other in which it has a server    yes
+//	any other                                                             no
+func (c givenColo) sitesFor(added []netip.Addr) (sites coloSites, leftOut []string) {
+	n := c.n
+	usual := without(n.coloSites.usual().addresses, added)
+	hasUsual := func(s coloSite) bool {
+		needed := s.usable(usual)
+		if len(n.inColo(c.Name, usual)) > 0 {
+			colos := append(util.Map(s.addresses, n.coloOf), c.Name)
+			needed = util.Filter(needed, func(a netip.Addr) bool { return slices.Contains(colos, n.coloOf(a)) })
+		}
+		return len(needed) > 0 && isSubset(needed, s.addresses)
+	}
+
+	for _, s := range n.coloSites {
+		switch {
+		case s.policy.listsAddresses() || !s.policy.uses(c.Name):
+			leftOut = append(leftOut, bare(s.name)+": its policy lists its targets")
+		case s.getsMail && !s.isWeb():
+			leftOut = append(leftOut, bare(s.name)+": it is a mail server")
+		case hasUsual(s):
+			sites = append(sites, s)
+		default:
+			leftOut = append(leftOut, bare(s.name)+": it has other servers than most sites")
+		}
+	}
+
+	if len(n.cfg.Colos) == 1 {
+		leftOut = append(leftOut, "names without a policy, except www: with one colo, they are not steered")
+	}
+	return sites, leftOut
+}
+
 // serversFor returns the addresses that some sites can use, and names the others.
 func (c givenColo) serversFor(sites coloSites) []netip.Addr {
 	usable := sites.usable(c.Addresses())

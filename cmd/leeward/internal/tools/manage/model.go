@@ -36,7 +36,8 @@ func (n *node) model(s site) (siteState, error) {
 const nearest policy = "v=steer1; policy=nearest"
 
 // usualOfColos returns the usual site among colos, with the best zone that has such sites: one in the new site's
-// domain, or else one that this host can edit. A name that is steered already is its own model.
+// domain, or else one that this host can edit. A name that is steered already, also by a wildcard, is its own
+// model.
 func (n *node) usualOfColos(s site, candidates []*change.Zone) siteState {
 	rank := map[*change.Zone]int{}
 	for _, z := range candidates {
@@ -44,9 +45,16 @@ func (n *node) usualOfColos(s site, candidates []*change.Zone) siteState {
 	}
 	sites := coloSites(util.Filter(n.coloSites, func(other coloSite) bool { return rank[other.zone] > 0 }))
 
+	answering := s.name + "."
+	if z := n.zoneOf(answering); z != nil {
+		if w := wildcardFor(z, answering); len(w.records) > 0 {
+			answering = w.name()
+		}
+	}
+
 	model := sites.usual().asModel(n)
 	for _, other := range sites {
-		if other.name == s.name+"." {
+		if other.name == answering {
 			return other.asModel(n)
 		}
 		if rank[other.zone] > rank[model.zone] {

@@ -123,10 +123,11 @@ type move struct {
 	hosts     []string        // the old server's names as a name server
 	hostsInNS map[string]bool // the names of all name servers
 
-	to      map[netip.Addr]netip.Addr // for sites, the new address for each old one; zero: none
-	further []netip.Addr              // new web servers that replace none
-	besides []netip.Addr              // other addresses in the prefixes that a colo gives up
-	retired string                    // a colo that policies must no longer name; "": none
+	to        map[netip.Addr]netip.Addr // for sites, the new address for each old one; zero: none
+	further   []netip.Addr              // new web servers that replace none
+	furtherOf map[string][]netip.Addr   // those of them that each name gets
+	besides   []netip.Addr              // other addresses in the prefixes that a colo gives up
+	retired   string                    // a colo that policies must no longer name; "": none
 }
 
 func newMove(n *node, old, next server) move {
@@ -250,7 +251,7 @@ func (m move) changes(z *change.Zone) (changes []edit.Change, err error) {
 			if !m.isSite(name, addresses, p) {
 				continue
 			}
-			wanted = util.Unique(m.moved(addresses), m.furtherFor(addresses, p))
+			wanted = util.Unique(m.moved(addresses), m.furtherOf[name])
 			if len(wanted) == 0 {
 				return nil, change.Refuse("nothing was changed: %s would have no address left. "+
 					"First give it another server, or remove it", strings.TrimSuffix(name, "."))
@@ -311,15 +312,6 @@ func (m move) moved(addresses []netip.Addr) (list []netip.Addr) {
 		}
 	}
 	return list
-}
-
-// furtherFor returns the further servers that a site gets. It must have all the old ones, and must not list them.
-func (m move) furtherFor(addresses []netip.Addr, p policy) []netip.Addr {
-	old := slices.Collect(maps.Keys(m.to))
-	return util.Filter(m.further, func(a netip.Addr) bool {
-		needed := util.Filter(old, sameFamily(a))
-		return slices.ContainsFunc(addresses, sameFamily(a)) && isSubset(needed, addresses) && !p.listsAddresses()
-	})
 }
 
 // isSite reports whether a name with some addresses and a policy follows its web servers.

@@ -211,11 +211,16 @@ func (j *job) stepsOfGrowth(g growth) error {
 		j.Printf("%s is a new colo, with the node %s.\n", g.Name, g.node.Name)
 	}
 	j.print(s)
-	if len(g.leftOut) > 0 {
-		j.Printf("These names were not changed. If they should get the servers, edit them after these steps:%s\n",
-			listOf(g.leftOut))
-	}
+	j.printLeftOut(g.added, g.leftOut)
 	return nil
+}
+
+// printLeftOut lists the names that do not get some new servers.
+func (j *job) printLeftOut(added []netip.Addr, names []string) {
+	if len(added) > 0 && len(names) > 0 {
+		j.Printf("These names do not get %s. If they should, edit them after these steps:%s\n", series(added),
+			listOf(names))
+	}
 }
 
 // addVoters adds a step if only one node votes. More can begin to vote only while they run.
