@@ -464,7 +464,7 @@ func (r *Records) Problems(f *api.Findings, gossipPort uint16) {
 	if names, _ := r.awaited.Load().(string); names != "" && r.served.Load().missing {
 		f.Add(trouble.LacksRecords, trouble.ThisNode,
 			"names and types that are not in the zone files get SERVFAIL until this node hears from %s", names).
-			Do("on %s, run leeward join if it has never joined, or else start Leeward. Open port %d (UDP and TCP) "+
+			Do("on %s, run leeward join if it has never joined, or else start Leeward, and open port %d (UDP and TCP) "+
 				"between the nodes. To go on without that, and only in a new cluster: leeward recover --new",
 				names, gossipPort)
 	}
