@@ -85,7 +85,7 @@ func asListed(name string, list []string) (string, bool) {
 }
 
 // uplinkFor returns the uplink of an existing colo that gets an address: the one that has its prefix, the only one, or
-// that of the provider.
+// the provider's.
 func (c givenColo) uplinkFor(a netip.Addr) (steering.UplinkIndex, error) {
 	network := c.n.cfg.Network
 	if u := network.UplinkOf(a); u != steering.NoUplink {

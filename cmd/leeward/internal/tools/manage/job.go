@@ -95,7 +95,7 @@ func (j *job) commit(ctx context.Context, plan change.Plan) error {
 	return err
 }
 
-// replace puts new servers in the place of old ones.
+// replace exchanges old servers for new ones.
 func (j *job) replace(ctx context.Context, m move, t turnover) error {
 	if err := t.checkSuccessors(m); err != nil {
 		return err

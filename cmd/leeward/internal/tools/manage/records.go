@@ -190,7 +190,7 @@ func (m move) leavingPrefixesOf(colo string) move {
 	return m
 }
 
-// isWebServer reports whether the move concerns an address as that of a web server.
+// isWebServer reports whether an address belongs to a web server that the move concerns.
 func (m move) isWebServer(a netip.Addr) bool {
 	_, moves := m.to[a]
 	return moves
