@@ -37,6 +37,7 @@ func TestSharedPort(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		context.AfterFunc(ctx, socket.wake)
 		readers.Go(func() {
 			for ctx.Err() == nil {
 				if taken, _, err := d.exchange(); err != nil || taken == 1 {

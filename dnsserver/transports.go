@@ -473,8 +473,8 @@ func (l *Listener) Overflowed() (count uint64) {
 	return count
 }
 
-// LoopCounts says how often each UDP loop of a listener has run. A working loop runs several times a second, even
-// without queries.
+// LoopCounts says how often each UDP loop of a listener has run. A working loop runs soon after its count was
+// read, even without queries.
 type LoopCounts []uint32
 
 // LoopCounts returns the current counts.
@@ -482,6 +482,7 @@ func (l *Listener) LoopCounts() LoopCounts {
 	counts := make(LoopCounts, len(l.udp))
 	for i, s := range l.udp {
 		counts[i] = s.loops.Load()
+		s.wake()
 	}
 	return counts
 }

@@ -63,6 +63,8 @@ func (t *Transports) runUDPLoop(ctx context.Context, l *Listener, s *udpSocket) 
 const yieldEvery = 16
 
 func (u *udpLoop) run(ctx context.Context) error {
+	defer context.AfterFunc(ctx, u.socket.wake)()
+
 	failures := 0
 	for n := uint32(1); ; n++ {
 		u.socket.loops.Store(n)

@@ -14,6 +14,7 @@ import (
 // (recvmmsg, sendmmsg). Only one loop may use a udpBatch.
 type udpBatch struct {
 	fd      uintptr
+	idle    *idleWaiter
 	queries []mmsghdr
 	answers []mmsghdr
 	senders []unix.RawSockaddrAny // addresses that sent the queries
@@ -35,14 +36,15 @@ const (
 	// compete for the same cache lines.
 	slotSize = 1<<16 + 2*64
 
-	// receiveTimeout is the longest time that receive blocks. After that, the loop checks whether it must end.
-	receiveTimeout = 100 * 1000 // microseconds
+	// receiveTimeout is the longest time that receive blocks in a system call. After that, the socket is idle.
+	receiveTimeout = 20 * 1000 // microseconds
 )
 
 // newUDPBatch allocates the buffers. batch is the largest number of queries that are received together.
 func newUDPBatch(s *udpSocket, batch int) (*udpBatch, error) {
 	d := &udpBatch{
 		fd:      uintptr(s.fd),
+		idle:    s.idle,
 		queries: make([]mmsghdr, batch),
 		answers: make([]mmsghdr, batch),
 		senders: make([]unix.RawSockaddrAny, batch),
@@ -94,6 +96,14 @@ func (d *udpBatch) send() (lost int) {
 
 // receive waits for a query, and also receives all others that have arrived.
 func (d *udpBatch) receive() (taken int, err error) {
+	flags := uintptr(unix.MSG_WAITFORONE)
+	if d.idle.isIdle {
+		flags = unix.MSG_DONTWAIT
+		if err := d.idle.wait(); err != nil {
+			return 0, err
+		}
+	}
+
 	for i := range d.queries {
 		h := &d.queries[i].header
 		h.Namelen = unix.SizeofSockaddrAny
@@ -101,11 +111,14 @@ func (d *udpBatch) receive() (taken int, err error) {
 	}
 
 	n, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, d.fd,
-		uintptr(unsafe.Pointer(&d.queries[0])), uintptr(len(d.queries)), unix.MSG_WAITFORONE, 0, 0)
+		uintptr(unsafe.Pointer(&d.queries[0])), uintptr(len(d.queries)), flags, 0, 0)
 	switch errno {
 	case 0:
 		return int(n), nil
-	case unix.EAGAIN, unix.EINTR:
+	case unix.EAGAIN:
+		d.idle.becomeIdle()
+		return 0, nil
+	case unix.EINTR:
 		return 0, nil
 	case unix.EBADF:
 		return 0, net.ErrClosed

@@ -12,13 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// udpSocket is a blocking UDP socket that bypasses the runtime's network poller. The poller would wake up for every
-// datagram, which costs more than the answer.
+// udpSocket is a blocking UDP socket that bypasses the runtime's network poller while it is busy. The poller would wake
+// up for every datagram, which costs more than the answer.
 type udpSocket struct {
 	mu           sync.Mutex    // locked to close the socket, and for calls from outside the loop
 	fd           int           // -1: closed
 	dropsAtClose uint64        // result of socketDrops when the socket was closed
 	loops        atomic.Uint32 // iterations of the loop that reads the socket
+	idle         *idleWaiter   // nil: the socket could not be prepared
 }
 
 // newUDPSocket takes the socket from a connection and closes the connection.
@@ -27,6 +28,9 @@ func newUDPSocket(conn *net.UDPConn) (*udpSocket, error) {
 	raw, err := conn.SyscallConn()
 	if err == nil {
 		err = s.takeFD(raw)
+	}
+	if err == nil {
+		s.idle, err = newIdleWaiter(s.fd)
 	}
 	return s, errors.Join(err, conn.Close())
 }
@@ -37,8 +41,17 @@ func inheritUDPSocket(fd int, at netip.Addr) (*udpSocket, error) {
 	if err := setOptions(fd, at); err != nil {
 		return s, err
 	}
+
+	idle, err := newIdleWaiter(fd)
+	if err != nil {
+		return s, err
+	}
+	s.idle = idle
 	return s, unix.SetNonblock(fd, false)
 }
+
+// wake makes the loop of the socket run soon, even without a query.
+func (s *udpSocket) wake() { s.idle.interrupt() }
 
 // canSharePort is true because Linux distributes queries over the sockets that share a UDP port (SO_REUSEPORT).
 const canSharePort = true
@@ -110,6 +123,9 @@ func (s *udpSocket) close() {
 		_ = unix.Close(s.fd)
 	}
 	s.fd = -1
+	if s.idle != nil {
+		_ = s.idle.file.Close()
+	}
 }
 
 // setReceiveBuffer sets the size of the receive buffer. Root may exceed net.core.rmem_max.

@@ -49,6 +49,9 @@ func (s *udpSocket) duplicateFD() (copied int, err error) {
 	return copied, err
 }
 
+// wake does nothing: on this system, the loop runs after each receiveTimeout anyway.
+func (s *udpSocket) wake() {}
+
 func (s *udpSocket) close() { _ = s.conn.Close() }
 
 // setReceiveBuffer sets the size of the receive buffer. It keeps the old size if the system does not permit the new

@@ -70,7 +70,7 @@ const otherFiles = 1024
 
 // CheckFileLimit warns if the process may open fewer files than the configuration may need.
 func CheckFileLimit(cfg *config.Config, log *slog.Logger) {
-	each := cmp.Or(cfg.DNS.UDP.Sockets, runtime.GOMAXPROCS(0))
+	each := 2 * cmp.Or(cfg.DNS.UDP.Sockets, runtime.GOMAXPROCS(0)) // a UDP socket has a second file, to wait for it
 	need := uint64(cfg.DNS.TCP.Connections + len(cfg.DNS.Listen)*(each+1) + otherFiles)
 	if most := rights.Files(); most != 0 && most < need {
 		log.Warn("the limit of open files is too low, so connections may be refused: raise LimitNOFILE or ulimit -n, or lower dns.tcp.connections",
