@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"leeward/internal/util"
 	"leeward/internal/virtual"
 )
 
@@ -21,7 +20,7 @@ type lagMeter struct {
 	now func() time.Time
 
 	mu   sync.Mutex
-	last time.Time // time of the last check; zero: run() is not running
+	last time.Time // time of the last check; zero: the meter rests
 	lag  time.Duration
 }
 
@@ -39,11 +38,14 @@ func (p *lagMeter) total() time.Duration {
 	return p.lag
 }
 
-// run checks the clock until ctx ends.
-func (p *lagMeter) run(ctx context.Context) {
-	p.set(p.now())
-	defer p.set(time.Time{})
-	for range util.Every(ctx, lagTick) {
+// run checks the clock at each tick, until ctx ends.
+func (p *lagMeter) run(ctx context.Context, ticks <-chan time.Time) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticks:
+		}
 		before := p.total()
 
 		// The runtime runs a goroutine first if a timer has woken it. A goroutine that an answer has woken waits behind

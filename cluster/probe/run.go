@@ -55,7 +55,6 @@ func (p *Prober) Run(ctx context.Context) error {
 		invalid = errors.Join(invalid, r.prepare(c))
 	}
 
-	r.probing.Go(func() { p.lag.run(ctx) })
 	r.loop(ctx)
 	r.stop()
 	return invalid
@@ -64,8 +63,14 @@ func (p *Prober) Run(ctx context.Context) error {
 func (r *runner) loop(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	r.adopt(r.now())
 
+	lagTicks := time.NewTicker(lagTick)
+	defer lagTicks.Stop()
+	r.lag.set(r.lag.now())
+	defer r.lag.set(time.Time{})
+	r.probing.Go(func() { r.lag.run(ctx, lagTicks.C) })
+
+	r.adopt(r.now())
 	for ctx.Err() == nil {
 		for range len(r.results) {
 			r.end(<-r.results)
@@ -81,6 +86,13 @@ func (r *runner) loop(ctx context.Context) {
 			wait = min(wait, nextTick(clock+1)-clock)
 		}
 
+		// Lag matters only to running probes, so the meter need not wake a node that has none.
+		isIdle := r.budget.running == 0 && wait > lagTick
+		if isIdle {
+			lagTicks.Stop()
+			r.lag.set(time.Time{})
+		}
+
 		timer.Reset(wait)
 		select {
 		case <-ctx.Done():
@@ -91,6 +103,11 @@ func (r *runner) loop(ctx context.Context) {
 			r.followPrompts(r.now())
 		case e := <-r.results:
 			r.end(e)
+		}
+
+		if isIdle {
+			lagTicks.Reset(lagTick)
+			r.lag.set(r.lag.now())
 		}
 	}
 }
