@@ -28,6 +28,8 @@
 // requests the missing data. There can be many notes, so a request for them has a digest for each of 64 buckets, and
 // the reply has only the buckets that differ.
 //
+// Heartbeats go directly to all members. Nodes also pass them on, but only while a member misses some: see relay.
+//
 // Notes and overrides are merged in the same way, but stored separately: overrides have no maximum age, and are never
 // evicted. The ledger and bulletins have numbered changes, which other nodes read in order. Sums go directly to all
 // members, and are not sent again if they are lost.

@@ -43,7 +43,7 @@ type Node struct {
 	previousPeers []netip.AddrPort       // members that the previous process knew, to join at once
 	newNotes      chan []byte            // own notes to send to all members
 	newSheet      atomic.Pointer[[]byte] // own sheet to send to all members; nil: none
-	newBeat       atomic.Pointer[[]byte] // own heartbeat to send to all members; nil: none
+	newBeat       atomic.Pointer[beat]   // own heartbeat to send to all members; nil: none
 	newLosses     atomic.Pointer[[]byte] // own losses to send to all members; nil: none
 	packets       atomic.Uint64          // number of packets filled with broadcasts
 	addrs         atomic.Pointer[[]netip.AddrPort]

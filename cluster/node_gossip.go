@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -25,7 +27,8 @@ func (n *Node) maintain(ctx context.Context, m *memberlist.Memberlist) {
 			util.Signal(n.rejoin)
 		}
 
-		if i%ticks == 0 {
+		needsRelays := n.facts.reviewRelay(now)
+		if i%ticks == 0 || needsRelays {
 			n.beatIfReady()
 			n.facts.removeGone(now)
 		}
@@ -72,7 +75,8 @@ func (n *Node) beat(leaving bool) []byte {
 	b := n.facts.nextBeat(leaving, n.now())
 	msg := putBeat(header(kindBeat), &b)
 	n.enqueue(n.beatQueue, "beat "+b.Name, msg)
-	n.announceNext(&n.newBeat, msg)
+	n.newBeat.Store(&b)
+	util.Signal(n.toAnnounce)
 
 	if msg := n.facts.lossesMessage(); msg != nil {
 		n.enqueue(n.beatQueue, "losses "+b.Name, msg)
@@ -126,9 +130,9 @@ func (n *Node) logStateChanges(now time.Time) {
 // least 12 times. With only 3 sends, a few percent of the updates missed a node of six. A node can request a missed
 // update only after the next heartbeat.
 //
-// Heartbeats also go directly to every member. The broadcast helps members that miss the direct packet. It is sent 6
-// times, because votes become stale after two missed heartbeats. In clusters with more than smallCluster nodes it is
-// sent only 3 times, to save space in the packets.
+// Heartbeats also go directly to every member. Their broadcast is sent only while a member misses the direct packets:
+// see relay. It is then sent 6 times, because votes become stale after two missed heartbeats. In clusters with more
+// than smallCluster nodes it is sent only 3 times, to save space in the packets.
 const (
 	updateSends  = 4
 	updateNodes  = 999
@@ -200,6 +204,9 @@ func (d delegate) GetBroadcasts(overhead, limit int) (msgs [][]byte) {
 	}
 
 	for _, q := range order {
+		if q == beats && !d.n.facts.isRelaying(d.n.now()) {
+			continue // the newest heartbeats stay in the queue, for a member that will ask for them
+		}
 		for _, m := range q.GetBroadcasts(overhead, limit) {
 			limit -= overhead + len(m)
 			msgs = append(msgs, m)
@@ -212,7 +219,12 @@ func (d delegate) GetBroadcasts(overhead, limit int) (msgs [][]byte) {
 // broadcast, for members that miss the direct packet.
 //
 // Broadcasts alone would be too slow: they wait in a queue, for several seconds if many nodes notice a failure at once.
+//
+// Without relays, a heartbeat and its losses are sent twice, so that one lost packet changes nothing.
 func (n *Node) announce(ctx context.Context, m *memberlist.Memberlist) {
+	var last announcement
+	var again <-chan time.Time // nil: last needs no second copy
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -220,13 +232,47 @@ func (n *Node) announce(ctx context.Context, m *memberlist.Memberlist) {
 		case msg := <-n.newNotes:
 			sendTo(m, n.facts.livingPeers(), msg)
 		case <-n.toAnnounce:
-			for _, next := range []*atomic.Pointer[[]byte]{&n.newSheet, &n.newBeat, &n.newLosses} {
-				if msg := next.Swap(nil); msg != nil && len(*msg) <= n.facts.maxMessage {
-					sendTo(m, n.facts.livingPeers(), *msg)
-				}
+			next := announcement{sheet: n.newSheet.Swap(nil), beat: n.newBeat.Swap(nil), losses: n.newLosses.Swap(nil)}
+			n.sendDirectly(m, next)
+
+			last = announcement{beat: cmp.Or(next.beat, last.beat), losses: cmp.Or(next.losses, last.losses)}
+			again = time.After(n.options.Heartbeat / 20)
+		case <-again:
+			if !n.facts.isRelaying(n.now()) {
+				n.sendDirectly(m, last)
 			}
+			last, again = announcement{}, nil
 		}
 	}
+}
+
+// announcement is this node's news for all members. Each field may be nil.
+type announcement struct {
+	sheet, losses *[]byte
+	beat          *beat
+}
+
+func (n *Node) sendDirectly(m *memberlist.Memberlist, a announcement) {
+	peers := n.facts.livingPeers()
+	if a.sheet != nil && len(*a.sheet) <= n.facts.maxMessage {
+		sendTo(m, peers, *a.sheet)
+	}
+	if a.beat != nil {
+		n.sendBeat(m, peers, a.beat)
+	}
+	if a.losses != nil && len(*a.losses) <= n.facts.maxMessage {
+		sendTo(m, peers, *a.losses)
+	}
+}
+
+// sendBeat sends this node's heartbeat to each of the peers, in the form that its release knows.
+func (n *Node) sendBeat(m *memberlist.Memberlist, peers []peer, b *beat) {
+	direct := &directBeat{Beat: *b, AsksForRelays: n.facts.asksForRelays(n.now())}
+	isOlder := func(p peer) bool { return release.Lacks(p.meta.Version, release.Relays) }
+	isCurrent := func(p peer) bool { return !isOlder(p) }
+
+	sendTo(m, util.Filter(peers, isCurrent), putDirectBeat(header(kindDirectBeat), direct))
+	sendTo(m, util.Filter(peers, isOlder), putBeat(header(kindBeat), b))
 }
 
 // sendTo sends a packet to each of the peers. It may be lost.
@@ -334,6 +380,8 @@ func (n *Node) receive(msg []byte) error {
 		if n.facts.receiveBeat(&b, 0, now) {
 			name, queue = "beat "+b.Name, n.beatQueue
 		}
+	case kindDirectBeat:
+		return n.receiveDirectBeat(r)
 	case kindSheet, kindSheetReply:
 		s := r.sheet()
 		if err := r.end(); err != nil {
@@ -385,6 +433,20 @@ func (n *Node) receive(msg []byte) error {
 	if name != "" {
 		n.enqueue(queue, name, append([]byte(nil), msg...))
 	}
+	return nil
+}
+
+// receiveDirectBeat processes a heartbeat from its origin, and keeps it for relays if it is new.
+func (n *Node) receiveDirectBeat(r *reader) error {
+	b, now := r.directBeat(), n.now()
+	if err := r.end(); err != nil {
+		return err
+	}
+
+	if n.facts.receiveBeat(&b.Beat, 0, now) {
+		n.enqueue(n.beatQueue, "beat "+b.Beat.Name, putBeat(header(kindBeat), &b.Beat))
+	}
+	n.facts.noteDirectBeat(&b, now)
 	return nil
 }
 

@@ -142,6 +142,7 @@ func TestUpdatesAndHeartbeatsSharePackets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.facts.extendRelay(time.Now().Add(time.Hour))
 	for i := range 200 {
 		n.enqueue(n.updateQueue, fmt.Sprintf("sheet %d", i), make([]byte, 500))
 		n.enqueue(n.beatQueue, fmt.Sprintf("beat %d", i), make([]byte, 60))

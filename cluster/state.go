@@ -43,6 +43,7 @@ type facts struct {
 	peers          map[string]*peer
 	overrides      *overrides
 	notes          notes
+	relay          relay
 	monotonic      monotonicClock
 	clockChecked   time.Time // when checkClock was last called
 	suspended      bool      // this node was suspended, and wasSuspended has not reported this yet
@@ -165,6 +166,10 @@ func (f *facts) receiveBeat(b *beat, age time.Duration, now time.Time) bool {
 	}
 	if !p.gone.IsZero() && age == 0 && !b.Leaving {
 		f.nonMemberHeard = now
+	}
+
+	if b.Leaving {
+		f.extendRelay(now) // no later heartbeat would repair its loss
 	}
 
 	changed := now.Sub(p.confirmed) > 2*f.heartbeat || !p.beat.Zones.equal(&b.Zones)

@@ -295,7 +295,7 @@ func (f *facts) livingPeers() (to []peer) {
 	defer f.mu.Unlock()
 	for _, p := range f.peers {
 		if p.gone.IsZero() {
-			to = append(to, peer{name: p.name, addrs: p.addrs})
+			to = append(to, peer{name: p.name, meta: p.meta, addrs: p.addrs})
 		}
 	}
 	return to
@@ -504,6 +504,8 @@ type peer struct {
 	// differs is when the member's verdicts began to differ from this node's. It is zero if they agree, or if they
 	// cannot be compared.
 	differs time.Time
+
+	heardDirectly time.Time // arrival of the last heartbeat that no other member has passed on
 
 	sheet     *steering.Sheet // nil: none yet
 	confirmed time.Time       // when a heartbeat last confirmed the sheet

@@ -32,6 +32,7 @@ const (
 	kindBulletin                        // changes of a bulletin, sent to all members with a ledger, or as a reply
 	kindBulletinRequest                 // request for changes of a bulletin
 	kindSums                            // counts of a node, sent to all members that keep a ledger
+	kindDirectBeat                      // heartbeat from its origin, which others pass on as kindBeat
 )
 
 var errFormat = errors.New("message has another format version")

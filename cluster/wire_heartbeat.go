@@ -87,6 +87,18 @@ func (r *reader) beat() (v beat) {
 	return v
 }
 
+// directBeat is a heartbeat on its way from its origin straight to a member. See relay.
+type directBeat struct {
+	Beat          beat
+	AsksForRelays bool
+}
+
+func putDirectBeat(b []byte, v *directBeat) []byte {
+	return putBool(putBeat(b, &v.Beat), v.AsksForRelays)
+}
+
+func (r *reader) directBeat() directBeat { return directBeat{Beat: r.beat(), AsksForRelays: r.bool()} }
+
 // Fingerprint identifies a gossip key without revealing it. The zero value means no key.
 type Fingerprint [4]byte
 

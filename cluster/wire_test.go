@@ -16,6 +16,8 @@ import (
 // encode encodes a value that was decoded from a message of the given kind.
 func encode(k kind, v any) []byte {
 	switch v := v.(type) {
+	case directBeat:
+		return putDirectBeat(header(k), &v)
 	case beat:
 		return putBeat(header(k), &v)
 	case *steering.Sheet:
@@ -51,6 +53,8 @@ func decode(msg []byte) (k kind, v any, err error) {
 	switch k {
 	case kindBeat:
 		v = r.beat()
+	case kindDirectBeat:
+		v = r.directBeat()
 	case kindSheet, kindSheetReply:
 		v = r.sheet()
 	case kindOverride, kindOverridesReply:
@@ -98,6 +102,7 @@ func messages() [][]byte {
 	return [][]byte{
 		encode(kindBeat, b),
 		encode(kindBeat, beat{}),
+		encode(kindDirectBeat, directBeat{Beat: b, AsksForRelays: true}),
 		encode(kindSheet, sheet),
 		encode(kindSheetReply, &steering.Sheet{Observer: "n2"}),
 		encode(kindOverride, list[:1]),

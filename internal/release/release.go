@@ -42,6 +42,7 @@ const (
 	ColoDrills  = 7 // "cannot drill a colo"
 	Claims      = 7 // "does not learn of such a move"; disguise: cluster.claimsMarker
 	ColoServers = 7 // "judges only whole uplinks"
+	Relays      = 7 // "gossip is several times larger"
 	Removals    = 7 // "gets no new gossip key"
 )
 
