@@ -17,6 +17,7 @@
 //   - A sheet has a node's votes. A bulletin has its votes on the services that are too many for a sheet.
 //   - An override drains a place (see steering.Place), or ends a drain.
 //   - A note is a small record whose content this package does not interpret.
+//   - A profile is the note in which a node tells about itself, such as which features it has.
 //   - The Ledger has entries that are too many for notes. Another package owns it.
 //   - Sums are counts of what clients report.
 //   - The facts are a node's copy of the members, sheets, overrides and notes.

@@ -41,6 +41,7 @@ type Node struct {
 	suspend       chan suspendRequest
 	resume        chan struct{}          // one slot
 	previousPeers []netip.AddrPort       // members that the previous process knew, to join at once
+	newProfile    chan struct{}          // one slot: SetProfile was called
 	newNotes      chan []byte            // own notes to send to all members
 	newSheet      atomic.Pointer[[]byte] // own sheet to send to all members; nil: none
 	newBeat       atomic.Pointer[[]byte] // own heartbeat to send to all members; nil: none
@@ -83,6 +84,7 @@ func New(o Options) (*Node, error) {
 		ready:         make(chan struct{}),
 		requests:      make(chan request, 64),
 		noteRequests:  make(chan noteRequest, 64),
+		newProfile:    make(chan struct{}, 1),
 		newNotes:      make(chan []byte, 64),
 		conflicts:     make(chan nameConflict, 16),
 		rejoin:        make(chan struct{}, 1),
@@ -196,6 +198,7 @@ func (n *Node) session(ctx context.Context) error {
 		start(&all, n.answer)
 	}
 	start(&all, func(context.Context, *memberlist.Memberlist) { end((&joiner{Node: n, list: m}).run(ctx, &all)) })
+	start(&all, n.shareProfile)
 
 	for ctx.Err() == nil {
 		select {

@@ -153,7 +153,7 @@ func (to streamTo) open(ctx context.Context) (*memberStream, error) {
 // offerCallbacks keeps a stream ready for the DialDNS of a member. Most transfers end before the first offer.
 func (n *Node) offerCallbacks(ctx context.Context, member string) {
 	accepts := func(m Member) bool {
-		return m.Name == member && m.Version != "" && !release.Lacks(m.Version, release.Callbacks)
+		return m.Name == member && m.Version != "" && !m.Lacks(release.Callbacks)
 	}
 	for range util.Every(ctx, streamTimeout) {
 		for slices.ContainsFunc(n.Members(), accepts) {

@@ -38,6 +38,7 @@ type facts struct {
 	key            Fingerprint // fingerprint of the gossip key in use
 	next           Fingerprint // fingerprint of the next gossip key; zero: there is none
 	zones          ZoneState
+	profile        profile          // this node's own
 	losses         *steering.Losses // this node's own losses
 	sentNoLosses   bool             // the last message about losses reported none, and that this node is in service
 	peers          map[string]*peer

@@ -49,6 +49,8 @@ type Member struct {
 	IgnoresBorders bool
 	// Key and NextKey are the member's gossip keys, from its last heartbeat. It encrypts with Key.
 	Key, NextKey Fingerprint
+
+	profile profile
 }
 
 func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
@@ -74,6 +76,7 @@ func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
 		TellsLosses:   true,
 		Key:           f.key,
 		NextKey:       f.next,
+		profile:       f.profile,
 	})
 
 	for _, p := range f.peers {
@@ -102,6 +105,7 @@ func (f *facts) members(self []netip.AddrPort, now time.Time) []Member {
 			IgnoresBorders: losses != nil && losses.IgnoresBorders,
 			Key:            p.beat.Key,
 			NextKey:        p.beat.Next,
+			profile:        f.profileOf(p.name),
 		})
 	}
 

@@ -28,7 +28,7 @@ type Note struct {
 // Topic is the subject of a note.
 type Topic uint8
 
-// The topics.
+// The topics. Only one number is left, so put a value of a node into its profile.
 const (
 	TopicReport    Topic = 1 + iota // report of an incident
 	TopicChallenge                  // ACME challenge for a name
@@ -43,6 +43,8 @@ const (
 	TopicNoTarget                   // a node has nobody to notify
 	TopicSettings                   // digests of the settings that must be equal on all nodes
 	TopicRisk                       // something would defeat the next failover
+
+	topicProfile // all further values that a node tells about itself: see Node.SetProfile
 )
 
 // topics is the number of topics that messages may contain. This node also replicates notes of unknown topics, because
@@ -165,7 +167,7 @@ func (n *Note) withinLimits(now time.Time) bool {
 // validate checks a note before this node issues it.
 func (n *Note) validate() error {
 	switch what := n.Topic.limits().plural; {
-	case n.Topic == 0 || n.Topic > TopicRisk:
+	case n.Topic == 0 || n.Topic > topicProfile:
 		return fmt.Errorf("unknown topic %d", n.Topic)
 	case n.Key == "" || len(n.Key) > maxNoteKey:
 		return fmt.Errorf("%s: the key has %d octets, must be 1 to %d", what, len(n.Key), maxNoteKey)

@@ -4,10 +4,24 @@
 // added in a way that older releases ignore, or is disguised as something that they pass on.
 package release
 
-import "fmt"
+import "strings"
 
-// Each feature has the number of its first release: 4 stands for 0.4. The quoted words are how
-// docs/running/upgrading.md tells users about it. A disguise names the code that hides it from older nodes.
+// names has the name of each release, by its number. The numbers only count the releases, so the next name may be any,
+// such as "1.1". A release has all features of those before it.
+var names = [...]string{1: "0.1", 2: "0.2", 3: "0.3", 4: "0.4", 5: "0.5", 6: "0.6", 7: "0.7"}
+
+// Latest is the number of this release. A node announces its features with it, under ProfileKey in its profile.
+const (
+	Latest     = len(names) - 1
+	ProfileKey = "features"
+)
+
+// firstAnnouncing is the first release whose nodes announce their features.
+const firstAnnouncing = 7
+
+// Each feature has the number of its first release. The quoted words are how docs/running/upgrading.md tells users
+// about it. A disguise names the code that hides it from older nodes. A setting of _steer needs no line here: its row
+// in steering.policySettings has the number.
 const (
 	Streams = 2 // "has no dynamic records"
 	Signing = 2 // "cannot sign"
@@ -45,9 +59,24 @@ const (
 	Removals    = 7 // "gets no new gossip key"
 )
 
-// Lacks reports whether a version, such as "0.3.1", lacks a feature. An unknown version lacks none.
-func Lacks(version string, feature int) bool {
-	var minor int
-	_, err := fmt.Sscanf(version, "0.%d.", &minor)
-	return err == nil && minor < feature
+// Name returns the name of a release up to Latest, such as "0.4".
+func Name(number int) string { return names[number] }
+
+// Of returns the number of the release whose features a node has.
+//
+//	its version    it has announced    release
+//	0.1 to 0.6     -                   that of the version
+//	any other      a number            that number, which may be above Latest
+//	any other      nothing yet: 0      the first that announces
+func Of(version string, announced int) int {
+	for number := 1; number < firstAnnouncing; number++ {
+		if strings.HasPrefix(version, names[number]+".") {
+			return number
+		}
+	}
+	return max(announced, firstAnnouncing)
 }
+
+// Lacks reports whether a version, such as "0.3.1", may lack a feature. No version proves a feature from after 0.7:
+// for those, ask the method Lacks of a member.
+func Lacks(version string, feature int) bool { return Of(version, 0) < feature }

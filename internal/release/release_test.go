@@ -17,6 +17,21 @@ func TestLacks(t *testing.T) {
 	}
 }
 
+func TestOf(t *testing.T) {
+	for _, row := range []struct {
+		version         string
+		announced, want int
+	}{
+		{"0.1.0", 0, 1}, {"0.6.2", 0, 6}, {"0.6.0", 9, 6},
+		{"1.1.0", 9, 9}, {"0.10.0", 8, 8},
+		{"1.1.0", 0, 7}, {"0.8.0", 0, 7}, {"", 0, 7},
+	} {
+		if got := Of(row.version, row.announced); got != row.want {
+			t.Errorf("%+v: got %d", row, got)
+		}
+	}
+}
+
 // The manual describes each feature in its notes on the last release that lacks it.
 func TestManualHasEachFeature(t *testing.T) {
 	page := strings.Join(strings.Fields(read(t, "../../docs/running/upgrading.md")), " ")
@@ -27,7 +42,7 @@ func TestManualHasEachFeature(t *testing.T) {
 
 	for _, row := range rows {
 		first, _ := strconv.Atoi(row[2])
-		heading := "## From 0." + strconv.Itoa(first-1)
+		heading := "## From " + Name(first-1)
 		_, notes, _ := strings.Cut(page, heading+" ")
 		if notes, _, _ = strings.Cut(notes, " ## "); row[3] == "" || !strings.Contains(notes, row[3]) {
 			t.Errorf("%s: the section %q does not say %q", row[1], heading, row[3])
