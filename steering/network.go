@@ -391,6 +391,7 @@ func (n *Network) WithNodes(nodes [][]netip.Addr) *Network {
 }
 
 // computeDigest hashes everything that two nodes must have in common to reach the same verdicts.
+// TestDigestHasEachField fails if it omits a field. Hash a new field only if it is set: older nodes compare digests.
 func (n *Network) computeDigest() Digest {
 	h := sha256.New()
 	for _, c := range n.colos {

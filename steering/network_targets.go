@@ -2,14 +2,11 @@ package steering
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
 	"leeward/internal/util"
@@ -49,93 +46,6 @@ func (t *Target) family() family {
 }
 
 func (t *Target) endpoint() endpoint { return endpoint{addr: t.Addr.Unmap(), host: t.Host} }
-
-// CheckType is the protocol of a probe.
-type CheckType string
-
-// Check types, as written in the configuration.
-const (
-	CheckTCP   CheckType = "tcp"
-	CheckHTTP  CheckType = "http"
-	CheckHTTPS CheckType = "https"
-	CheckDNS   CheckType = "dns"
-	CheckICMP  CheckType = "icmp"
-	CheckExec  CheckType = "exec"
-)
-
-// Check configures how an address is probed, and how many probes change a vote.
-type Check struct {
-	Type CheckType
-	Port uint16
-
-	Interval time.Duration // between regular probes
-	Timeout  time.Duration // of one probe; for http and https, of the connection and of the page each
-	Fall     int           // consecutive failures before the vote becomes down
-	Rise     int           // consecutive successes before it becomes up
-	Slow     time.Duration // slower answers count towards the state lossy, but never towards down; 0: off
-
-	Path   string // http, https: request target
-	Host   string // http, https: Host header and TLS server name; "": the address
-	Status []int  // http, https: status codes that count as success
-	Expect string // http, https: text that the body must contain; "": any body
-	Verify bool   // https: verify the certificate
-
-	// PageTimeout replaces Timeout for the page of an http or https check, unless it is 0. It is in no digest, because
-	// older nodes with the same configuration do not have it.
-	PageTimeout time.Duration `json:"-" mapstructure:"-"`
-
-	// Follow lets an http or https check follow redirects within the site. Only URL checks can set it.
-	Follow bool `json:"-" mapstructure:"-"`
-
-	Headers []string // http, https: "Name: value", where {file:PATH} stands for a secret
-	Secrets Secrets  `json:"-" mapstructure:"-"` // for Headers; if one is missing, this node does not probe
-
-	Name  string // dns: name to query
-	Qtype string // dns: type to query, such as SOA
-
-	Command []string // exec: the program and its arguments
-}
-
-// Secrets has the contents of the files that headers refer to with {file:PATH}. The key is PATH. Secrets are never
-// printed, and are not part of any ID or digest.
-type Secrets map[string]string
-
-// Format hides the secrets.
-func (Secrets) Format(f fmt.State, _ rune) { fmt.Fprint(f, "(hidden)") }
-
-// ExpandHeader replaces each {file:PATH} in a header with the result of secret(PATH).
-func ExpandHeader(header string, secret func(path string) string) string {
-	before, rest, _ := strings.Cut(header, "{file:")
-	path, after, found := strings.Cut(rest, "}")
-	if !found {
-		return header
-	}
-	return before + secret(path) + ExpandHeader(after, secret)
-}
-
-// Confidential reports whether the check sends headers, which may contain secrets, or runs a program. The owner of a
-// probed address could abuse either.
-func (c Check) Confidential() bool { return len(c.Headers) > 0 || c.Type == CheckExec }
-
-// request describes in one line what a probe sends and expects. It omits the timing, so that nodes still vote on the
-// same target while a new timing is deployed.
-func (c Check) request() string {
-	switch c.Type {
-	case CheckHTTP, CheckHTTPS:
-		status := slices.Sorted(slices.Values(c.Status))
-		line := fmt.Sprintf("%s %d %q %q %v %v", c.Type, c.Port, c.Host, c.Path, slices.Compact(status), c.Verify)
-		if c.Expect != "" || len(c.Headers) > 0 { // only then, so that other checks keep their IDs across releases
-			line += fmt.Sprintf(" %q %q", c.Expect, c.Headers)
-		}
-		return line
-	case CheckExec:
-		return fmt.Sprintf("%s %q", c.Type, c.Command)
-	case CheckDNS:
-		return fmt.Sprintf("%s %d %q %s", c.Type, c.Port, c.Name, c.Qtype)
-	default:
-		return fmt.Sprintf("%s %d", c.Type, c.Port)
-	}
-}
 
 func (n *Network) newTargetID(u UplinkIndex, addr netip.Addr, check Check) TargetID {
 	upstreams := slices.Sorted(slices.Values(n.uplinks[u].Upstreams))
@@ -230,124 +140,6 @@ func wireName(text string) ([]byte, error) {
 		return nil, fmt.Errorf("%q is too long for a name", util.Cut(text))
 	}
 	return wire, nil
-}
-
-// The defaults and limits of checks that are written as URLs. They suit web sites.
-const (
-	urlInterval    = time.Second
-	urlTimeout     = 2 * time.Second
-	urlFall        = 3               // failures; with more, detecting a silent server would take over 5 s
-	urlRiseTime    = 5 * time.Second // how long probes must succeed; limited to between 2 and 5 probes
-	minURLInterval = 100 * time.Millisecond
-	maxURLInterval = time.Hour
-	minURLTimeout  = 100 * time.Millisecond
-	maxURLTimeout  = time.Minute
-	maxExpect      = 256 // octets
-)
-
-// IsURL reports whether the name of a check is a URL, and not a name from the configuration.
-func IsURL(check string) bool { return strings.Contains(check, "://") }
-
-// ShortCheck returns the name of a check for messages: without redirects=, timeout= and interval=.
-func ShortCheck(check string) string {
-	check, _ = cutInterval(check)
-	check, _ = cutDuration(check, " timeout=", urlTimeout)
-	return strings.TrimSuffix(check, " redirects=follow")
-}
-
-// parseCheckURL parses the URL of a check.
-//
-//	scheme         host and port                     path
-//	http, https    Host header and certificate name  any
-//	tcp            only the port counts              none
-//	icmp           none                              none
-func parseCheckURL(text string) (*url.URL, error) {
-	u, err := url.Parse(text)
-	if inner, ok := errors.AsType[*url.Error](err); ok {
-		return nil, fmt.Errorf("invalid URL: %w (example: https://www.example.com/healthz)", inner.Err)
-	}
-
-	port, portErr := strconv.ParseUint(u.Port(), 10, 16)
-	web, bare := u.Scheme == "http" || u.Scheme == "https", strings.Trim(u.Path, "/")+u.RawQuery == ""
-	switch schemes := []string{"http", "https", "tcp", "icmp"}; {
-	case !slices.Contains(schemes, u.Scheme):
-		return nil, fmt.Errorf("unknown scheme %q%s", util.Cut(u.Scheme), util.Hint(u.Scheme, schemes))
-	case u.User != nil:
-		return nil, errors.New("a zone is public, so the URL must not have a password: use a named check with headers")
-	case strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' || r == '#' || r == '"' }):
-		return nil, errors.New(`write spaces, # and " in the URL with %, as in %20, and host names in ASCII`)
-	case u.Port() != "" && (portErr != nil || port == 0):
-		return nil, errors.New("the port must be a number from 1 to 65535")
-	case u.Scheme == "tcp" && (u.Port() == "" || !bare):
-		return nil, errors.New("must have a port, and no path (example: tcp://:5432)")
-	case u.Scheme == "icmp" && (u.Port() != "" || !bare):
-		return nil, errors.New("must have no port and no path: write icmp://")
-	case !web:
-		return &url.URL{Scheme: u.Scheme, Host: strings.TrimSuffix(":"+u.Port(), ":")}, nil
-	}
-
-	u.Host, u.Path = strings.ToLower(u.Host), cmp.Or(u.Path, "/")
-	return u, nil
-}
-
-// cutInterval splits the name of a URL check into its request and its interval.
-func cutInterval(name string) (request string, interval time.Duration) {
-	return cutDuration(name, " interval=", urlInterval)
-}
-
-// cutDuration removes a setting from the end of the name of a URL check. Without the setting, its value is usual.
-func cutDuration(name, setting string, usual time.Duration) (rest string, value time.Duration) {
-	at := strings.LastIndex(name, setting)
-	if at < 0 || strings.Contains(name[at:], `"`) { // it is a part of the expected text
-		return name, usual
-	}
-
-	value, _ = time.ParseDuration(name[at+len(setting):]) // always valid, because checkFor wrote it
-	return name[:at], value
-}
-
-// CheckOf returns the check with a name. The name is one from the configuration, a URL, or "" for the check of uplinks.
-func (n *Network) CheckOf(name string) (c Check, ok bool) {
-	if name == "" {
-		return n.check, true
-	}
-	if !IsURL(name) {
-		return n.namedCheck(name)
-	}
-
-	request, interval := cutInterval(name)
-	request, timeout := cutDuration(request, " timeout=", urlTimeout)
-	request, follow := strings.CutSuffix(request, " redirects=follow")
-	text, quoted, _ := strings.Cut(request, " expect=")
-	u, err := parseCheckURL(text)
-	if err != nil {
-		return c, false
-	}
-
-	c = Check{Type: CheckType(u.Scheme), Interval: interval, Timeout: timeout, Fall: urlFall, Follow: follow}
-	c.Rise = min(max(int(urlRiseTime/max(interval, minURLInterval)), 2), 5)
-	c.Expect, _ = strconv.Unquote(quoted) // "" if there is none
-
-	if c.Type == CheckHTTP || c.Type == CheckHTTPS {
-		c.Host, c.Path, c.Status, c.Verify, c.Port = u.Host, u.RequestURI(), n.goodStatus, c.Type == CheckHTTPS, 80
-	}
-	if c.Verify {
-		c.Port = 443
-	}
-
-	if port, err := strconv.ParseUint(u.Port(), 10, 16); err == nil {
-		c.Port = uint16(port)
-	}
-
-	return c, true
-}
-
-// goodStatus returns the status codes with which a URL check passes. A redirect shows that the site works.
-func goodStatus() (codes []int) {
-	for code := 200; code < 400; code++ {
-		codes = append(codes, code)
-	}
-	return codes
 }
 
 // Service is an address or host with its own verdict, so it can be down while its uplink is up. An address is a service

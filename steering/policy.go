@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unique"
@@ -59,7 +58,7 @@ type Policy struct {
 
 	colos        int                         // number of colos in the network
 	whyByAddress string                      // see findWhyByAddress; "": the policy chooses only among colos
-	escapes      bool                        // Text has ;; for a semicolon
+	since        uint8                       // the first release that can read Text; 0: all
 	byURL        *urlCheck                   // nil: check= is not a URL
 	named        []endpoint                  // endpoints with their own ColoIndex, numbered after the colos
 	unchecked    []endpoint                  // endpoints that the check does not probe
@@ -130,20 +129,20 @@ func (p *Policy) IdleWeights() (list []string) {
 	return list
 }
 
-// IsNew reports whether releases before 0.3 cannot follow the policy: it steers by address, or has spare=.
-func (p *Policy) IsNew() bool { return p != nil && (p.ByAddress() || p.Spare != SpareNone) }
+// IsNew reports whether releases before 0.3 cannot follow the policy.
+func (p *Policy) IsNew() bool { return p.Release() > 0 }
 
-// Release returns the first release that can follow the policy: 4 stands for 0.4, and 0 for all releases.
+// Release returns the number of the first release that can follow the policy: 4 stands for 0.4, and 0 for all releases.
 func (p *Policy) Release() int {
 	switch {
-	case !p.IsNew():
+	case p == nil:
 		return 0
-	case p.byURL != nil && (p.byURL.timeout != 0 || p.byURL.redirects != ""):
-		return release.PageSettings
-	case p.servers != nil || p.escapes || p.sources != nil:
-		return release.Servers
+	case p.sources != nil:
+		return max(int(p.since), release.Sources)
+	case p.ByAddress() || p.Spare != SpareNone:
+		return max(int(p.since), release.Addresses)
 	}
-	return release.Addresses
+	return int(p.since)
 }
 
 // addressesOf returns the addresses among colos. It skips the entries that stand for anything else.
@@ -232,19 +231,11 @@ func (p *Policy) Hosts() (names []string, addrs []netip.Addr) {
 
 // urlCheck is a check that a policy writes as a URL.
 type urlCheck struct {
-	url       url.URL // if it has no host, the steered name is used
-	expect    string
-	interval  time.Duration // 0: the default
-	timeout   time.Duration // 0: the default
-	redirects string        // "follow", "accept", or "" for the default
+	url     url.URL // if it has no host, the steered name is used
+	options string  // the end of its name
 }
 
-// checkFor returns the name of the policy's check for a steered name. If the check is a URL, its name is the full URL,
-// followed by its settings:
-//
-//	https://www.example.com/healthz expect="ok" redirects=follow timeout=8s interval=10s
-//
-// So a Target contains everything that a node needs to probe it.
+// checkFor returns the name of the policy's check for a steered name. For that of a URL, see checkOptions.
 func (p *Policy) checkFor(name string) string {
 	c := p.byURL
 	if c == nil {
@@ -263,19 +254,7 @@ func (p *Policy) checkFor(name string) string {
 		text = u.String()
 	}
 
-	if c.expect != "" {
-		text += " expect=" + strconv.Quote(c.expect)
-	}
-	if c.redirects == "follow" {
-		text += " redirects=follow"
-	}
-	if c.timeout != 0 && c.timeout != urlTimeout {
-		text += " timeout=" + c.timeout.String()
-	}
-	if c.interval != 0 {
-		text += " interval=" + c.interval.String()
-	}
-	return text
+	return text + c.options
 }
 
 // hostOf removes labels from the left of a name until the rest is valid as the host of a URL. For example,

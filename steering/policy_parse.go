@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unique"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -48,20 +49,21 @@ func ParsePolicy(text string, n *Network) (*Policy, error) { return parsePolicy(
 func parsePolicy(text string, n *Network, sources *sourcing, given []Given) (*Policy, error) {
 	shared := unique.Make(text)
 	text = shared.Value()
-	parts := strings.Split(text, ";")
-	if strings.TrimSpace(parts[0]) != steerVersion {
-		return nil, fmt.Errorf("must begin with %s, not %q", steerVersion, util.Cut(strings.TrimSpace(parts[0])))
+	fields := SplitPolicy(text)
+	if version := strings.TrimSpace(fields[0].Text); version != steerVersion {
+		return nil, fmt.Errorf("must begin with %s, not %q", steerVersion, util.Cut(version))
 	}
 
 	p := &policyParser{Policy: &Policy{Text: text, shared: shared}, seen: map[string]bool{}, check: &urlCheck{}}
 	if p.sources = sources; n != nil {
 		p.network = *n
 	}
-	for _, part := range fieldsInOrder(p.joinEscaped(parts[1:])) {
-		if err := p.parseField(part); err != nil {
+	for _, field := range fieldsInOrder(fields[1:]) {
+		if err := p.parseField(field); err != nil {
 			return nil, err
 		}
 	}
+	p.check.options = CheckName("", fields)
 
 	if err := p.completeHosts(); err != nil {
 		return nil, err
@@ -93,67 +95,47 @@ func parsePolicy(text string, n *Network, sources *sourcing, given []Given) (*Po
 	return p.Policy, nil
 }
 
-// joinEscaped undoes splits at ";;", which is the escape for one semicolon in a check URL or an expected text. If the
-// next part looks like a setting, the ";;" counts as a typing error, and the parts stay separate.
-func (p *policyParser) joinEscaped(parts []string) (joined []string) {
-	nameOf := func(part string) string {
-		name, _, _ := strings.Cut(part, "=")
-		return strings.TrimSpace(name)
-	}
-
-	// With a space before it, any word=value looks like a setting.
-	continuesText := func(part string) bool {
-		name := nameOf(part)
-		isField := strings.Contains(part, "=") && !strings.Contains(name, " ") &&
-			(strings.HasPrefix(part, " ") || util.SimilarName(name+"=", settingNames()) != "")
-		return name != "" && findSetting(name) == nil && !slices.Contains(namedCheckKeys, name) && !isField
-	}
-
-	for len(parts) > 0 {
-		n := 1
-		isText := nameOf(parts[0]) == "expect" || nameOf(parts[0]) == "check" && IsURL(parts[0])
-		for isText && n+1 < len(parts) && parts[n] == "" && continuesText(parts[n+1]) {
-			n, p.escapes = n+2, true
-		}
-
-		joined = append(joined, strings.ReplaceAll(strings.Join(parts[:n], ";"), ";;", ";"))
-		parts = parts[n:]
-	}
-
-	return joined
-}
-
-// fieldsInOrder trims the spaces around the fields. It moves hosts= to the front, because other fields refer to it.
-func fieldsInOrder(parts []string) (fields []string) {
-	for i, part := range parts {
-		part = strings.TrimSpace(part)
-		switch name, _, _ := strings.Cut(part, "="); {
-		case part == "" && i == len(parts)-1: // a semicolon at the end
-		case strings.TrimSpace(name) == "hosts":
-			fields = slices.Insert(fields, 0, part)
+// fieldsInOrder moves hosts= to the front, because other fields refer to it.
+func fieldsInOrder(written []PolicyField) (fields []PolicyField) {
+	for i, field := range written {
+		switch {
+		case field.isEmpty() && i == len(written)-1: // a semicolon at the end
+		case field.Name == "hosts":
+			fields = slices.Insert(fields, 0, field)
 		default:
-			fields = append(fields, part)
+			fields = append(fields, field)
 		}
 	}
 
 	return fields
 }
 
-func (p *policyParser) parseField(part string) error {
-	name, value, ok := strings.Cut(part, "=")
-	name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+// needs notes that the policy uses something that came with a release.
+func (p *policyParser) needs(number int) {
+	if number > 1 {
+		p.since = max(p.since, uint8(number))
+	}
+}
+
+func (p *policyParser) parseField(field PolicyField) error {
+	name, value := field.Name, field.Value
 	setting := findSetting(name)
 
 	switch {
-	case part == "":
+	case field.isEmpty():
 		return fmt.Errorf("empty field between two semicolons: remove one, " +
 			"or use a named check if the semicolon belongs to the value")
 	case setting == nil:
 		return p.unknownSetting(name)
-	case !ok || value == "":
+	case value == "":
 		return fmt.Errorf("%s= has no value (example: %[1]s=%s)", name, setting.example)
 	case p.seen[name]:
 		return fmt.Errorf("%s= is given twice", name)
+	}
+
+	p.needs(setting.since)
+	if strings.Contains(value, ";") {
+		p.needs(release.Servers)
 	}
 
 	p.seen[name], p.last = true, name
@@ -254,30 +236,47 @@ func (p *policyParser) checkSpare() error {
 
 // checkAddressFields checks that the fields for single addresses fit the others.
 func (p *policyParser) checkAddressFields() error {
-	scheme := p.check.url.Scheme
-	isWeb := scheme == "http" || scheme == "https"
 	for _, addr := range p.Fallback {
 		if slices.Contains(p.Addresses(), addr) {
 			return fmt.Errorf("%s cannot be the fallback and one of the steered addresses", addr)
 		}
 	}
 
+	if err := p.checkOptionsFit(); err != nil {
+		return err
+	}
+
 	switch {
-	case p.seen["timeout"] && !isWeb:
-		return errors.New("timeout= needs check=http://… or check=https://…; a named check has its own key timeout")
-	case p.seen["redirects"] && !isWeb:
-		return errors.New("redirects= needs check=http://… or check=https://…")
-	case p.seen["expect"] && !isWeb:
-		return errors.New("expect= needs check=http://… or check=https://…; a named check has its own key expect")
 	case p.seen["unchecked"] && p.Check == "":
 		return errors.New("unchecked= needs check=")
-	case p.seen["interval"] && scheme == "":
-		return errors.New("interval= needs a check= that is a URL; a named check has its own key interval")
 	case p.Kind != PolicyWeighted && len(p.coloWeights) > 0:
 		return fmt.Errorf("weight= cannot be used with policy=%s, except for addresses", p.Kind)
 	}
 
 	return nil
+}
+
+// checkOptionsFit refuses options that the check cannot have. It names one that needs a page first, because such a
+// check allows all others.
+func (p *policyParser) checkOptionsFit() (err error) {
+	refuse := func(o checkOption, needed string) error {
+		if o.isKey {
+			needed += "; a named check has its own key " + o.name
+		}
+		return fmt.Errorf("%s= needs %s", o.name, needed)
+	}
+
+	isWeb := p.check.url.Scheme == "http" || p.check.url.Scheme == "https"
+	for _, o := range slices.Backward(checkOptions) {
+		switch {
+		case !p.seen[o.name]:
+		case o.needsPage && !isWeb:
+			return refuse(o, "check=http://… or check=https://…")
+		case p.byURL == nil:
+			err = refuse(o, "a check= that is a URL")
+		}
+	}
+	return err
 }
 
 // findWhyByAddress decides whether a policy steers each address on its own, and returns the reason as text for the

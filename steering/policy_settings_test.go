@@ -3,10 +3,12 @@ package steering
 import (
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"leeward/internal/release"
 	"leeward/internal/util"
 )
 
@@ -18,13 +20,13 @@ func TestManualHasAllSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	table := "\n| setting, with an example | effect | with `policy=` |\n|---|---|---|\n"
+	table := "\n| setting, with an example | effect | with `policy=` | since |\n|---|---|---|---|\n"
 	for _, s := range policySettings {
 		with := strings.Join(util.Map(s.with, PolicyKind.String), ", ")
 		if s.with == nil || slices.Equal(s.with, steeringKinds) {
 			with = "any"
 		}
-		table += fmt.Sprintf("| `%s=%s` | %s | %s |\n", s.name, s.example, s.effect, with)
+		table += fmt.Sprintf("| `%s=%s` | %s | %s | %s |\n", s.name, s.example, s.effect, with, release.Name(s.since))
 	}
 
 	before, _, _ := strings.Cut(string(page), begin)
@@ -48,14 +50,31 @@ func TestExamplesOfSettingsParse(t *testing.T) {
 			"policy":    "; order=ams",
 			"order":     "; policy=failover",
 			"return":    "; policy=failover; order=ams",
-			"expect":    "; check=http:///",
-			"timeout":   "; check=http:///",
-			"redirects": "; check=http:///",
-			"interval":  "; check=http:///",
 			"unchecked": "; check=http:///",
 		}[s.name]
-		if _, err := ParsePolicy(text, n); err != nil {
+		if findOption(s.name) != nil {
+			text += "; check=http:///"
+		}
+
+		p, err := ParsePolicy(text, n)
+		if err != nil {
 			t.Errorf("%s: %v", text, err)
+		} else if s.since > 1 && p.Release() != s.since {
+			t.Errorf("%s: needs release %d, want %d", text, p.Release(), s.since)
+		}
+	}
+}
+
+func TestExamplesOfOptionsChangeTheCheck(t *testing.T) {
+	n := &Network{}
+	plain, _ := n.CheckOf("http://a/")
+	for _, o := range checkOptions {
+		name := CheckName("http://a/", SplitPolicy(o.name+"="+findSetting(o.name).example+"; interval=1s"))
+		if c, ok := n.CheckOf(name); !ok || reflect.DeepEqual(c, plain) {
+			t.Errorf("%s has no effect", name)
+		}
+		if o.name != "interval" && n.requestOf(name) == "http://a/" {
+			t.Errorf("%s shares the probes of a check without options", name)
 		}
 	}
 }

@@ -88,9 +88,7 @@ func (z *Zone) successor(data *content, serial uint32) *Zone {
 
 		steered:        z.steered,
 		byAddress:      z.byAddress,
-		newPolicies:    z.newPolicies,
-		needRelease4:   z.needRelease4,
-		needRelease6:   z.needRelease6,
+		needs:          z.needs,
 		servers:        z.servers,
 		hasSources:     z.hasSources,
 		traits:         z.traits,

@@ -31,9 +31,7 @@ type Zone struct {
 	negative       uint32          // TTL of the SOA in negative answers, in seconds
 	steered        uint32          // number of steered RRsets
 	byAddress      uint32          // number of RRsets that are steered by address
-	newPolicies    uint32          // number of RRsets with a policy that is new in release 0.3
-	needRelease4   uint32          // number of RRsets with a policy that needs release 0.4
-	needRelease6   uint32          // the same for release 0.6
+	needs          releaseCounts   // number of RRsets whose policy needs each release
 	servers        uint32          // number of services that are servers
 	depth          uint8           // no name of the zone has more labels than this
 	traits         steering.Traits // what steered RRsets need from the client map, or needed before an update

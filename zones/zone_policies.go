@@ -174,6 +174,9 @@ func textOf(rdata []byte) (parts []string) {
 	return parts
 }
 
+// releaseCounts has a count for each release that a policy can need, the latest first.
+type releaseCounts [release.Latest - release.Addresses + 1]uint32
+
 // countSteered updates the counts of steered RRsets and of services. by is 1 if the zone gains the RRset, and -1
 // if it loses it.
 func (z *Zone) countSteered(s *RRset, by int) {
@@ -186,14 +189,8 @@ func (z *Zone) countSteered(s *RRset, by int) {
 	if s.Reach().ByAddress() {
 		z.byAddress += uint32(by)
 	}
-	if s.Reach().Policy().IsNew() {
-		z.newPolicies += uint32(by)
-	}
-	if s.Reach().Policy().Release() > release.Addresses {
-		z.needRelease4 += uint32(by)
-	}
-	if s.Reach().Policy().Release() == release.PageSettings {
-		z.needRelease6 += uint32(by)
+	if first := s.Reach().Policy().Release(); first > 0 {
+		z.needs[release.Latest-first] += uint32(by)
 	}
 
 	for _, service := range s.services() {
@@ -277,17 +274,14 @@ func (z *Zone) Steered() int { return int(z.steered) }
 func (z *Zone) ByAddress() bool { return z.byAddress > 0 }
 
 // HasNewPolicy reports whether the zone steers an RRset in a way that releases before 0.3 do not know.
-func (z *Zone) HasNewPolicy() bool { return z.newPolicies > 0 }
+func (z *Zone) HasNewPolicy() bool { return z.Release() > 0 }
 
 // Release returns the first release that supports all policies of the zone. See steering.Policy.Release.
 func (z *Zone) Release() int {
-	switch {
-	case z.needRelease6 > 0:
-		return release.PageSettings
-	case z.needRelease4 > 0:
-		return release.Servers
-	case z.newPolicies > 0:
-		return release.Addresses
+	for age, count := range z.needs {
+		if count > 0 {
+			return release.Latest - age
+		}
 	}
 	return 0
 }
