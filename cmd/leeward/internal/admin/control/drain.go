@@ -171,7 +171,7 @@ func whereMissing(diskError string, members []cluster.Member) (warnings []string
 func (c *Control) otherFamily(addr netip.Addr) []string {
 	notes := c.Server.DrainEffects(addr)
 	for _, m := range c.Cluster.Members() {
-		onlyAddress := release.Lacks(m.Version, release.Servers) && !release.Lacks(m.Version, release.Addresses)
+		onlyAddress := m.Lacks(release.Servers) && !m.Lacks(release.Addresses)
 		if notes != nil && m.State != cluster.Left && onlyAddress {
 			notes = append(notes, fmt.Sprintf("node %s (%s) drains only %s: upgrade it, or drain the other family, too",
 				m.Name, m.Version, addr))
@@ -320,10 +320,10 @@ func (c *Control) parseTarget(target string) (place steering.Place, warnings []s
 			label, firstOf(names)))
 	}
 	for _, m := range c.Cluster.Members() {
-		if m.State != cluster.Left && release.Lacks(m.Version, release.Addresses) {
+		if m.State != cluster.Left && m.Lacks(release.Addresses) {
 			warnings = append(warnings, fmt.Sprintf("%s stays in the answers of node %s until you upgrade it: release %s cannot drain addresses or hosts",
 				label, m.Name, m.Version))
-		} else if m.State != cluster.Left && release.Lacks(m.Version, release.ColoServers) && c.isServer(place) {
+		} else if m.State != cluster.Left && m.Lacks(release.ColoServers) && c.isServer(place) {
 			warnings = append(warnings, fmt.Sprintf("%s stays in the answers of node %s for names without a check= "+
 				"until you upgrade it: release %s judges only whole uplinks", label, m.Name, m.Version))
 		}
@@ -470,7 +470,7 @@ func (c *Control) fitDegrees(o *steering.Override) error {
 // oldNode says which node would ignore an override; "": none.
 func (c *Control) oldNode(o steering.Override) string {
 	for _, m := range c.Cluster.Members() {
-		if o.Degrees != (steering.Degrees{}) && m.State != cluster.Left && release.Lacks(m.Version, release.DrainDegrees) {
+		if o.Degrees != (steering.Degrees{}) && m.State != cluster.Left && m.Lacks(release.DrainDegrees) {
 			return fmt.Sprintf("node %s (%s) does not know --share, --at and --over", m.Name, m.Version)
 		}
 	}

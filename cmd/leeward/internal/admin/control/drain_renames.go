@@ -110,7 +110,7 @@ func (c *Control) targetProblems(f *api.Findings) {
 // reportUnanchored reports the nodes that cannot find a renamed uplink.
 func (c *Control) reportUnanchored(f *api.Findings, place steering.Place) {
 	for _, m := range c.Cluster.Members() {
-		if m.State != cluster.Left && release.Lacks(m.Version, release.Anchors) {
+		if m.State != cluster.Left && m.Lacks(release.Anchors) {
 			f.Add(trouble.OlderRelease, m.Name,
 				"node %s (%s) may ignore the drain of %s, whose upstreams were edited", m.Name, m.Version, place).
 				Do("upgrade that node, or undrain and drain again")

@@ -145,6 +145,7 @@ func member(m cluster.Member) api.Member {
 		NetworkDigest: digest(m.NetworkDigest), VerdictDigest: digest(m.VerdictDigest), Version: m.Version,
 		ClockSkew: util.Seconds(m.ClockSkew), SheetAge: util.Seconds(m.SheetAge), Differs: util.Seconds(m.Differs),
 		Addresses: []string{}, Edition: m.Zones.Edition, ZonesBehind: m.Zones.Behind, Lags: []api.Lag{}}
+	shown.Features = m.Features()
 	for _, l := range m.Zones.Lags {
 		shown.Lags = append(shown.Lags, api.Lag(l))
 	}

@@ -275,9 +275,9 @@ func checkOf(data string) string {
 		text += data[1 : 1+int(data[0])]
 	}
 
-	for field := range strings.SplitSeq(text, ";") {
-		if name, value, _ := strings.Cut(field, "="); strings.TrimSpace(name) == "check" {
-			return strings.TrimSpace(value)
+	for _, field := range steering.SplitPolicy(text) {
+		if field.Name == "check" {
+			return field.Value
 		}
 	}
 	return ""

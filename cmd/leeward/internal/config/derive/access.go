@@ -13,6 +13,7 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/serving/follow"
 	"leeward/dnsserver"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/tsig"
@@ -75,9 +76,9 @@ func (c *Cache) accessOf(cfg *config.Config, nodeKeys []*tsig.Key, earlier map[*
 	for _, k := range nodeKeys {
 		keys = append(keys, k)
 		rule := dnsserver.Rule{Key: k.Name, TLS: true, Private: true}
-		if release, ok := earlier[k]; ok {
-			rule.Unless = func(origin zones.Name) bool { return c.ReleaseOf(origin) > release }
-			rule.TLS, rule.Private = release >= 3, release >= 4
+		if number, ok := earlier[k]; ok {
+			rule.Unless = func(origin zones.Name) bool { return c.ReleaseOf(origin) > number }
+			rule.TLS, rule.Private = number >= release.ZoneStreams, number >= release.PrivateZones
 			rule.Sole = true // zones.transfer may admit the address of the node
 		}
 		if c.Cluster.Key == nil {

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strconv"
 	"time"
 
 	"leeward/cluster"
@@ -42,6 +43,7 @@ import (
 	"leeward/cmd/leeward/internal/state"
 	"leeward/cmd/leeward/internal/state/backup"
 	"leeward/dnsserver"
+	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -216,7 +218,7 @@ func (d *Daemon) openCluster() (err error) {
 	if former != nil {
 		d.node.SetWithdrawn(!former.State.Ready)
 	}
-	return nil
+	return d.node.SetProfile(release.ProfileKey, strconv.Itoa(release.Latest))
 }
 
 // livingNodes returns the names of the members that are neither dead nor stopped.

@@ -354,7 +354,7 @@ func (k *Keeper) doubtful(r roster, awaited []string) []netip.AddrPort {
 		}
 	}
 	for _, name := range awaited {
-		if m := memberNamed(k.node.Members(), name); isLiving(m) && !release.Lacks(m.Version, release.Removals) {
+		if m := memberNamed(k.node.Members(), name); isLiving(m) && !m.Lacks(release.Removals) {
 			list = append(list, m.Addr)
 		}
 	}

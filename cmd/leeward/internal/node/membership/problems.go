@@ -128,7 +128,7 @@ func (k *Keeper) howToGetKey(r roster, m cluster.Member, name string) string {
 	switch {
 	case !r.hasEntry(name):
 		return byHand + ". If it is gone for good, run on each node: leeward keys rotate --finish --force"
-	case release.Lacks(m.Version, release.Removals):
+	case m.Lacks(release.Removals):
 		return byHand
 	case r.awaitsSuccessor(name) && m.Name == "":
 		return fmt.Sprintf("set up the new %s: run leeward join --print on %s, and paste that line there into: %s",

@@ -108,7 +108,7 @@ func (m *Monitor) ordersOf(r api.KeyRollsRequest) ([]Order, error) {
 // oldNodes returns the members of release 0.2.0, which learn of rollovers only from notes.
 func (m *Monitor) oldNodes() []cluster.Member {
 	return slices.DeleteFunc(m.Members(), func(o cluster.Member) bool {
-		isOld := release.Lacks(o.Version, release.Ledger) && !release.Lacks(o.Version, release.Signing)
+		isOld := o.Lacks(release.Ledger) && !o.Lacks(release.Signing)
 		return !isOld || o.State == cluster.Left || o.Name == m.Node
 	})
 }

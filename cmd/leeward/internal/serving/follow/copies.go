@@ -50,7 +50,7 @@ func (f *Follower) CopyOn(ctx context.Context, node string, origin zones.Name) (
 			if slices.ContainsFunc(m.Zones.Lags, isMissing) {
 				return nil, nil
 			}
-			if steady && errors.Is(err, cluster.ErrNoStream) && release.Lacks(m.Version, release.Callbacks) {
+			if steady && errors.Is(err, cluster.ErrNoStream) && m.Lacks(release.Callbacks) {
 				err = fmt.Errorf("%w: %w", ErrOneWay, err)
 			}
 			return nil, err
@@ -97,13 +97,16 @@ func OwnCopies(
 	dial := func(ctx context.Context, _ transfer.Primary) (net.Conn, error) {
 		return o.Cluster.DialDNSAt(ctx, member, at)
 	}
-	from := []transfer.Primary{{Addr: at, Key: (&Follower{opts: o}).keys(presentKeys)[0], Channel: transfer.NewChannel(dial)}}
+	from := []transfer.Primary{{Addr: at, Channel: transfer.NewChannel(dial)}}
 	quiet := slog.New(slog.DiscardHandler)
 
-	list, err := transfer.Fetch(ctx, ListName(o.Node), from, quiet)
-	if err != nil { // without gossip, the member's release is unknown
-		from[0].Key = (&Follower{opts: o}).keys(release5Keys)[0]
-		list, err = transfer.Fetch(ctx, ListName(o.Node), from, quiet)
+	// Without gossip, the member's release is unknown. So try each generation of keys that gets private zones.
+	var list *zones.Zone
+	for g := generationOf(release.Latest); g >= release.PrivateZones; g = generationOf(g - 1) {
+		from[0].Key = (&Follower{opts: o}).keys(g)[0]
+		if list, err = transfer.Fetch(ctx, ListName(o.Node), from, quiet); err == nil {
+			break
+		}
 	}
 	if _, hasAnswered := transfer.RcodeOf(err); hasAnswered {
 		return nil, nil, ErrNoList

@@ -18,7 +18,6 @@ import (
 	"leeward/internal/util"
 	"leeward/zones"
 	"leeward/zones/transfer"
-	"leeward/zones/tsig"
 )
 
 // Options are the values and functions of the node that a Follower uses.
@@ -83,46 +82,6 @@ func New(o Options) *Follower {
 	return f
 }
 
-// purpose is the label for deriving the transfer keys of nodes from the gossip key.
-const purpose = "zones follow"
-
-// The names of the keys end in one of these. A key tells the release of the node that asks, which gets no zone that it
-// would serve wrongly.
-const (
-	earlierKeys  = ".follow.leeward.invalid."
-	release3Keys = ".follow3.leeward.invalid."
-	release5Keys = ".follow4.leeward.invalid." // also those of 0.4
-	presentKeys  = ".follow6.leeward.invalid."
-)
-
-// Keys returns the keys for transfers between nodes, and the last release that uses each of the earlier ones. Without a
-// gossip key, their secret is well known. This is safe, because gossip and transfers then use only loopback.
-func (f *Follower) Keys() (all []*tsig.Key, earlier map[*tsig.Key]int) {
-	all, earlier = f.keys(presentKeys), map[*tsig.Key]int{}
-	lastRelease := []int{2, 3, 5}
-	for i, suffix := range []string{earlierKeys, release3Keys, release5Keys} {
-		for _, key := range f.keys(suffix) {
-			all, earlier[key] = append(all, key), lastRelease[i]
-		}
-	}
-	return all, earlier
-}
-
-// keys returns a key for each gossip key, the current one first.
-func (f *Follower) keys(suffix string) []*tsig.Key {
-	secrets := f.opts.Cluster.Derive(purpose)
-	if len(secrets) == 0 {
-		secrets = [][]byte{make([]byte, 32)}
-	}
-	return util.Map(secrets, func(secret []byte) *tsig.Key {
-		return &tsig.Key{
-			Name:      nameOf(cluster.FingerprintOf(secret).String() + suffix),
-			Algorithm: tsig.HMACSHA256,
-			Secret:    secret,
-		}
-	})
-}
-
 // Configure transfers the configured secondary zones and the zones of followed nodes. It reports whether anything changed. The
 // loop that computes verdicts calls it.
 func (f *Follower) Configure(secondaries []transfer.Secondary) (changed bool) {
@@ -165,27 +124,21 @@ func (f *Follower) list(node string, members []cluster.Member, now *Zones) trans
 
 // canAsk reports whether a member is another node, and has told how to fetch its zones. Streams need no address for queries.
 func (f *Follower) canAsk(m cluster.Member) bool {
-	return m.Name != f.opts.Node && (len(m.DNS) > 0 || m.Version != "" && !release.Lacks(m.Version, release.ZoneStreams))
+	return m.Name != f.opts.Node && (len(m.DNS) > 0 || m.Version != "" && !m.Lacks(release.ZoneStreams))
 }
 
 // primariesOf returns the ways to fetch zones from a member: a stream of the cluster or, if it runs an earlier release,
 // plain text to each of its addresses for queries.
 func (f *Follower) primariesOf(m cluster.Member) []transfer.Primary {
-	if release.Lacks(m.Version, release.ZoneStreams) {
-		key := f.keys(earlierKeys)[0]
+	key := f.keys(generationOf(m.Features()))[0]
+	if m.Lacks(release.ZoneStreams) {
 		return util.Map(m.DNS, func(addr netip.AddrPort) transfer.Primary { return transfer.Primary{Addr: addr, Key: key} })
 	}
 
 	channel, _ := f.channels.LoadOrStore(m.Name, transfer.NewChannel(func(ctx context.Context, _ transfer.Primary) (net.Conn, error) {
 		return f.opts.Cluster.DialDNS(ctx, m.Name)
 	}))
-	suffix := presentKeys
-	if release.Lacks(m.Version, release.PrivateZones) {
-		suffix = release3Keys
-	} else if release.Lacks(m.Version, release.PageSettings) {
-		suffix = release5Keys
-	}
-	return []transfer.Primary{{Addr: m.Addr, Key: f.keys(suffix)[0], Channel: channel.(*transfer.Channel)}}
+	return []transfer.Primary{{Addr: m.Addr, Key: key, Channel: channel.(*transfer.Channel)}}
 }
 
 // Announce reports the zones in service to the cluster, and requests newer versions from followed nodes. The loop that computes

@@ -92,7 +92,7 @@ func (c *Chain) advanceClaims() bool {
 // olderMembers returns the running members that know no claims.
 func (c *Chain) olderMembers() (names []string) {
 	for _, m := range c.Cluster.Members() {
-		if m.State == cluster.Alive && release.Lacks(m.Version, release.Claims) {
+		if m.State == cluster.Alive && m.Lacks(release.Claims) {
 			names = append(names, m.Name)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"leeward/internal/release"
 	"leeward/internal/trouble"
 	"leeward/internal/util"
+	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -22,7 +23,7 @@ import (
 // Releases before 0.3 cannot steer by address. They refuse a zone file with such a policy. But if the policy reaches
 // them in another way they ignore it, and give all addresses to everyone. So it must not reach them. The
 // same holds for hosts= and spare=. They load an ALIAS that leads outside, but answer SERVFAIL for it.
-// Release 0.3 treats + in a policy in the same way, and releases before 0.6 timeout= and redirects=.
+// Release 0.3 treats + in a policy in the same way, and each release the settings that came after it.
 
 // ReleaseOf returns the first release that can serve the version of a zone for followers. Any goroutine may call it.
 func (c *Chain) ReleaseOf(origin zones.Name) (first int) {
@@ -38,7 +39,7 @@ func (c *Chain) ReleaseOf(origin zones.Name) (first int) {
 // nodesWithout returns the members that lack a feature, and have not left.
 func (c *Chain) nodesWithout(feature int) (list []string) {
 	for _, m := range c.Cluster.Members() {
-		if m.State != cluster.Left && release.Lacks(m.Version, feature) {
+		if m.State != cluster.Left && m.Lacks(feature) {
 			list = append(list, fmt.Sprintf("%s (%s)", m.Name, m.Version))
 		}
 	}
@@ -73,7 +74,8 @@ func (c *Chain) needs(what string, feature int) string {
 	if nodes == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s needs release 0.%d on all nodes: upgrade %s", what, feature, util.FirstFew(nodes, 5, ", "))
+	return fmt.Sprintf("%s needs release %s on all nodes: upgrade %s",
+		what, release.Name(feature), util.FirstFew(nodes, 5, ", "))
 }
 
 // Exposes returns why a request would give private records to a member that answers everyone, or "". Such a member
@@ -100,7 +102,7 @@ func (c *Chain) Supports(cfg *config.Config, view *dnsserver.View) error {
 
 // EarlierProblems reports members that cannot serve some zones. Any goroutine may call it.
 func (c *Chain) EarlierProblems(f *api.Findings) {
-	if c.nodesWithout(release.PageSettings) == nil {
+	if c.nodesWithout(release.Latest) == nil {
 		return
 	}
 
@@ -138,8 +140,8 @@ func (c *Chain) EarlierProblems(f *api.Findings) {
 // TooNew says that some nodes cannot serve zones that need a release.
 func TooNew(first int, zones, nodes []string) string {
 	what := "steer single addresses or hosts, or give a spare"
-	if first >= release.PageSettings {
-		what = "read timeout= or redirects= in a policy"
+	if first > release.Servers {
+		what = "read " + util.Series(steering.SettingsAddedIn(first), "or") + " in a policy"
 	} else if first > release.Addresses {
 		what = "join addresses with + or read ;; in a policy, or steer among sources"
 	}

@@ -115,7 +115,7 @@ func (c *Chain) admit(u *update.Request) string {
 			u.Prerequisites[i].TTL = 0
 		}
 	}
-	if c.nodesWithout(release.PageSettings) == nil {
+	if c.nodesWithout(release.Latest) == nil {
 		return ""
 	}
 	if c.nodesWithout(release.History) == nil {

@@ -215,7 +215,7 @@ func Releases(cfg *config.Config, checked []api.CheckedZone) {
 		z := &checked[i]
 		var nodes []string
 		for _, m := range status.Members {
-			if m.State != string(cluster.Left) && release.Lacks(m.Version, max(z.Release, release.OutsideAlias)) {
+			if m.State != string(cluster.Left) && m.Lacks(max(z.Release, release.OutsideAlias)) {
 				nodes = append(nodes, fmt.Sprintf("%s (%s)", m.Name, m.Version))
 			}
 		}

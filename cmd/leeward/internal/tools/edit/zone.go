@@ -45,15 +45,20 @@ func RecordOf(rr dns.RR) Record {
 
 var escape = regexp.MustCompile(`(?s)\\(\d{3}|.)`)
 
-// usualSpelling returns the text of a TXT record with only the escapes that it needs. A file and the API write the same
-// text in different ways, such as é and \195\169.
-func usualSpelling(text string) string {
-	plain := escape.ReplaceAllStringFunc(text, func(e string) string {
+// UnescapeTXT returns the octets that the Data of a TXT record stands for.
+func UnescapeTXT(text string) string {
+	return escape.ReplaceAllStringFunc(text, func(e string) string {
 		if octet, err := strconv.ParseUint(e[1:], 10, 8); err == nil && len(e) == len(`\000`) {
 			return string([]byte{byte(octet)})
 		}
 		return e[1:]
 	})
+}
+
+// usualSpelling returns the text of a TXT record with only the escapes that it needs. A file and the API write the same
+// text in different ways, such as é and \195\169.
+func usualSpelling(text string) string {
+	plain := UnescapeTXT(text)
 
 	var usual strings.Builder
 	for len(plain) > 0 {

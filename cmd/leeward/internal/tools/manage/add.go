@@ -284,16 +284,8 @@ func (s siteState) trialsAt(of site, addresses []netip.Addr) []trial {
 
 // checkName returns the name of the check with a URL, as steering.Network.CheckOf takes it.
 func (s siteState) checkName(url string) string {
-	if expect := s.policy.get("expect"); expect != "" {
-		url += ` expect="` + strings.ReplaceAll(expect, ";;", ";") + `"`
-	}
-	if s.policy.get("redirects") == "follow" {
-		url += " redirects=follow"
-	}
-	if timeout := s.policy.get("timeout"); timeout != "" {
-		url += " timeout=" + timeout
-	}
-	return url
+	fields := steering.SplitPolicy(edit.UnescapeTXT(string(s.policy)))
+	return steering.CheckName(strings.ReplaceAll(url, ";;", ";"), fields)
 }
 
 // placeOf returns the zone and the name that a site gets.

@@ -122,7 +122,7 @@ func (j *job) addKeyByHand(s *steps) {
 
 	needsIt := func(m api.Member) bool {
 		isGone := m.Name == j.removed.Name && j.removed.Addresses != nil
-		maySync := j.cfg.Cluster.Lists(m.Name) && !release.Lacks(m.Version, release.Removals) && j.mayShare()
+		maySync := j.cfg.Cluster.Lists(m.Name) && !m.Lacks(release.Removals) && j.mayShare()
 		return !isGone && !maySync && m.Name != j.cfg.Node.Name
 	}
 	names := util.Map(util.Filter(j.status.Members, needsIt), func(m api.Member) string { return m.Name })

@@ -46,7 +46,6 @@ import (
 	"leeward/cmd/leeward/internal/serving/hosts"
 	"leeward/cmd/leeward/internal/tools/change"
 	"leeward/cmd/leeward/internal/tools/edit"
-	"leeward/internal/release"
 	"leeward/internal/util"
 	"leeward/steering"
 	"leeward/zones"
@@ -210,7 +209,7 @@ func isLiving(m api.Member) bool { return m.State == "alive" || m.State == "susp
 // lacking returns the living members whose release lacks a feature.
 func (n *node) lacking(feature int) (names []string) {
 	for _, m := range n.status.Members {
-		if isLiving(m) && release.Lacks(m.Version, feature) {
+		if isLiving(m) && m.Lacks(feature) {
 			names = append(names, m.Name)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"leeward/cmd/leeward/internal/tools/edit"
 	"leeward/cmd/leeward/internal/tools/setup"
 	"leeward/internal/util"
+	"leeward/steering"
 )
 
 const policyLabel = "_steer."
@@ -22,14 +23,19 @@ func isPolicy(r edit.Record) bool {
 	return r.Type == dns.TypeTXT && strings.HasPrefix(r.Name, policyLabel)
 }
 
-// settingPattern matches a setting with the semicolon before it. Two semicolons in a value stand for one.
-var settingPattern = regexp.MustCompile(`(;\s*)(\w+)(\s*=\s*)((?:[^;]|;;)*)`)
+// fields returns the version and the settings. Their names are in lower case, and their values as written.
+func (p policy) fields() []steering.PolicyField {
+	return util.Map(steering.SplitPolicy(string(p)), func(f steering.PolicyField) steering.PolicyField {
+		f.Name, f.Value = strings.ToLower(f.Name), strings.ReplaceAll(f.Value, ";", ";;")
+		return f
+	})
+}
 
 // get returns the value of a setting, or "".
 func (p policy) get(key string) string {
-	for _, m := range settingPattern.FindAllStringSubmatch(string(p), -1) {
-		if strings.EqualFold(m[2], key) {
-			return strings.TrimSpace(m[4])
+	for _, f := range p.fields()[1:] {
+		if f.Name == key {
+			return f.Value
 		}
 	}
 	return ""
@@ -37,15 +43,17 @@ func (p policy) get(key string) string {
 
 // rewrite passes each value through a function. A setting whose value becomes empty is removed.
 func (p policy) rewrite(change func(key, value string) string) policy {
-	return policy(settingPattern.ReplaceAllStringFunc(string(p), func(setting string) string {
-		m := settingPattern.FindStringSubmatch(setting)
-		value := strings.TrimSpace(m[4])
-		changed := change(strings.ToLower(m[2]), value)
-		if changed == "" {
-			return ""
+	fields := p.fields()
+	text := fields[0].Text
+	for _, f := range fields[1:] {
+		name, value, isSetting := strings.Cut(f.Text, "=")
+		if !isSetting {
+			text += ";" + f.Text
+		} else if changed := change(f.Name, f.Value); changed != "" {
+			text += ";" + name + "=" + strings.Replace(value, f.Value, changed, 1)
 		}
-		return m[1] + m[2] + m[3] + strings.Replace(m[4], value, changed, 1)
-	}))
+	}
+	return policy(text)
 }
 
 // with returns the policy with a value for a setting.
@@ -84,10 +92,10 @@ func (p policy) returnsByHand() bool { return strings.EqualFold(p.get("return"),
 // choice returns the settings that say which servers a client gets, each after a semicolon. It leaves out those that
 // belong to one site.
 func (p policy) choice() (settings string) {
-	ofSite := []string{"check", "expect", "interval", "timeout", "redirects", "fallback"}
-	for _, m := range settingPattern.FindAllStringSubmatch(string(p), -1) {
-		if key := strings.ToLower(m[2]); !slices.Contains(ofSite, key) {
-			settings += "; " + key + "=" + strings.TrimSpace(m[4])
+	for _, f := range p.fields()[1:] {
+		isOfSite := f.IsOfCheck() || f.Name == "fallback"
+		if !isOfSite && f.Value != "" {
+			settings += "; " + f.Name + "=" + f.Value
 		}
 	}
 	return settings
@@ -164,7 +172,7 @@ func (p policy) moved(to map[netip.Addr]netip.Addr) policy {
 	}
 
 	return p.rewrite(func(key, value string) string {
-		if key == "check" || key == "expect" {
+		if (steering.PolicyField{Name: key}).IsOfCheck() {
 			return value
 		}
 

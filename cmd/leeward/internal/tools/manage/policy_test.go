@@ -7,8 +7,9 @@ import (
 
 func TestPolicyWith(t *testing.T) {
 	for from, want := range map[policy]policy{
-		"v=steer1; policy=failover;":              "v=steer1; policy=failover; check=new",
-		"v=steer1;CHECK = old ;expect=a;;check=b": "v=steer1;CHECK = new ;expect=a;;check=b",
+		"v=steer1; policy=failover;":                "v=steer1; policy=failover; check=new",
+		"v=steer1;CHECK = old ;expect=a;;a check=b": "v=steer1;CHECK = new ;expect=a;;a check=b",
+		"v=steer1; check=http:///a;;b; ttl=5;":      "v=steer1; check=new; ttl=5;",
 	} {
 		if got := from.with("check", "new"); got != want {
 			t.Errorf("%q: got %q, want %q", from, got, want)
@@ -51,5 +52,14 @@ func TestPolicyAndColo(t *testing.T) {
 		if got, uses := row.policy.withoutColo("sin"), row.policy.uses("sin"); got != row.without || uses != row.uses {
 			t.Errorf("%q: got %q and %t, want %q and %t", row.policy, got, uses, row.without, row.uses)
 		}
+	}
+}
+
+// A trial must ask for the page, and expect the text, that the nodes do.
+func TestCheckOfTrial(t *testing.T) {
+	s := siteState{policy: `v=steer1; check=http:///a;;b; timeout=8s; expect=\"c\";;\009d`}
+	const want = `http://www.example/a;b expect="\"c\";\td" timeout=8s`
+	if got := s.checkName(s.check(site{steered: "www.example."})); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

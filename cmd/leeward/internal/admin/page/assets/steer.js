@@ -15,8 +15,11 @@ export const policyName = name => under('_steer', name.replace(/^\*\./, ''))
 export const steeredBy = ({ name, type }) =>
   (type === 'TXT' && name.startsWith('_steer.') ? name.slice(7) || '.' : null)
 
+// fieldsOf splits a valid policy as steering.SplitPolicy does, and keeps ;; in values.
+export const fieldsOf = text => (text.match(/(;;|[^;])+/g) ?? []).map(part => part.trim()).filter(Boolean)
+
 // settingsOf returns the settings of a text as [key, value].
-const settingsOf = text => text.split(';').filter(part => part.trim())
+const settingsOf = text => fieldsOf(text)
   .map(part => /^([^=]*)=?(.*)$/s.exec(part).slice(1).map(word => word.trim()))
 
 const joinSettings = settings => settings.map(([key, value]) => `${key}=${value}`).join('; ')
@@ -87,7 +90,7 @@ export function policyText({ kind, targets, check, other }) {
     kind === 'weighted' && `weight=${targets.map(t => `${entry(t)}:${t.weight}`).join(',')}`,
     (kind === 'nearest' || kind === 'all') && hasColos && `colos=${list}`,
     check && `check=${check}`,
-    ...other.split(/[;\n]/).map(part => part.trim()).filter(part => part !== 'v=steer1'),
+    ...other.split('\n').flatMap(fieldsOf).filter(part => part !== 'v=steer1'),
   ].filter(Boolean).join('; ')
 }
 
@@ -105,7 +108,7 @@ export function cleaned(draft, zone, colos) {
   }
 
   // A single word is the name of a check in the configuration.
-  const check = draft.check.trim().replaceAll(';', '%3B')
+  const check = draft.check.trim().replace(/;;?/g, found => (found === ';' ? '%3B' : found))
   const lacksScheme = !check.includes('://') && /[./]/.test(check)
   return { ...draft, targets, check: lacksScheme ? `https://${check}` : check }
 }

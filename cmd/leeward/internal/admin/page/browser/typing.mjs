@@ -1,6 +1,7 @@
 // Tests the pure functions that turn input into records and policies. They need the URL parser of the browser.
 
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 
 const zone = 'example.com.'
 const refused = 'refused'
@@ -57,7 +58,13 @@ const policies = [
   ['hosts=a.example.,b.example.; policy=weighted; weight=b.example.:1', 'text'],
   ['policy=spread; not=ams', 'text'],
   ['policy=none', 'text'],
+  ['policy=all; check=http:///a;;id=1; expect=a;; b', 'all'],
+  ['policy=spread; check=http:///a;;b', 'text'],
 ]
+
+// The server's parser is tested with the same policies and their fields.
+const fieldsFile = new URL('../../../../../../steering/testdata/fields.json', import.meta.url)
+const fields = Object.entries(JSON.parse(readFileSync(fieldsFile, 'utf8')))
 
 // Each row has the RRsets of a name, its policy, the targets after an edit, and the records that the name then has.
 const edits = [
@@ -82,10 +89,10 @@ const checks = [
 ]
 
 export async function typing({ page }) {
-  const got = await page.evaluate(async ({ rows, policies, edits, checks, zone, sets }) => {
+  const got = await page.evaluate(async ({ rows, policies, edits, checks, fields, zone, sets }) => {
     const load = name => import(`./page/${name}.js`) // in the browser
     const rdata = await load('rdata')
-    const { cleaned, fitted, policyRRsets, policyText, readPolicy } = await load('steer')
+    const { cleaned, fieldsOf, fitted, policyRRsets, policyText, readPolicy } = await load('steer')
     const result = (name, ...given) => {
       try {
         return rdata[name](...given)
@@ -107,12 +114,13 @@ export async function typing({ page }) {
       return [settings, check, readPolicy(policyText(draft), sets).other, ttl]
     }
     return {
+      fields: fields.map(([text]) => [text, fieldsOf(text)]),
       checks: checks.map(withCheck),
       rows: rows.map(row => [...row.slice(0, -1), result(...row.slice(0, -1))]),
       policies: policies.map(([settings]) => readPolicy(`v=steer1; ${settings}`, sets))
         .map(draft => [policyText(cleaned(draft, zone, ['ams', 'iad'])).replace('v=steer1; ', ''), draft.kind]),
       edits: edits.map(edited),
     }
-  }, { rows, policies, edits, checks, zone, sets: [set('A', '192.0.2.1')] })
-  assert.deepEqual(got, { rows, policies, edits, checks })
+  }, { rows, policies, edits, checks, fields, zone, sets: [set('A', '192.0.2.1')] })
+  assert.deepEqual(got, { rows, policies, edits, checks, fields })
 }
