@@ -2435,6 +2435,9 @@ components:
         edition:
           description: 'identifies the zones that it has in files; 0: none'
           type: integer
+        features:
+          description: 'number of the release whose features it has: 7 for 0.7'
+          type: integer
         heartbeat_age:
           description: time since its last heartbeat
           type: string
@@ -2475,6 +2478,7 @@ components:
         - verdict_digest
         - differs
         - version
+        - features
         - clock_skew
         - edition
         - zones_behind
