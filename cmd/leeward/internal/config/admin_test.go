@@ -16,31 +16,40 @@ var (
 func TestAdminListen(t *testing.T) {
 	tokens, tls := "  tokens: [{name: alice, role: drain, sha256: "+sumA+"}]\n", "  tls: {certificate: c, key: k}\n"
 	clients := "  tls: {certificate: c, key: k, client_ca: ca, clients: [{name: bob, role: read}]}\n"
+	const (
+		noAuthentication = ":1 is not a loopback address and requires authentication"
+		noTLS            = "admin.tls: required unless admin.listen is a loopback address"
+		noReading        = "admin.anonymous: read is possible on a loopback address only"
+	)
 	for _, tt := range []struct {
 		name, listen, rest string
-		want               string // resulting value of anonymous, or the error
+		anonymous, refusal string
 	}{
-		{"loopback, nothing", "127.0.0.1:1", "", "read"},
-		{"loopback, nothing, none wanted", "127.0.0.1:1", "  anonymous: none\n", "none"},
-		{"loopback, tokens", "[::1]:1", tokens, "none"},
-		{"loopback, clients", "127.0.0.1:1", clients, "none"},
-		{"loopback, tokens, looking wanted", "127.0.0.1:1", tokens + "  anonymous: read\n", "read"},
-		{"elsewhere, nothing", "192.0.2.1:1", "", ":1 is not a loopback address and requires authentication"},
-		{"elsewhere, TLS alone", "192.0.2.1:1", tls, ":1 is not a loopback address and requires authentication"},
-		{"elsewhere, any address", "0.0.0.0:1", "", ":1 is not a loopback address and requires authentication"},
-		{"elsewhere, tokens in the clear", "192.0.2.1:1", tokens, "admin.tls: required unless admin.listen is a loopback address"},
-		{"elsewhere, looking wanted", "192.0.2.1:1", tokens + tls + "  anonymous: read\n", "admin.anonymous: read is possible on a loopback address only"},
-		{"elsewhere, tokens", "192.0.2.1:1", tokens + tls, "none"},
-		{"elsewhere, clients", "[2001:db8::1]:1", clients, "none"},
-		{"off", "", tokens, ""},
+		{"loopback, nothing", "127.0.0.1:1", "", "read", ""},
+		{"loopback, nothing, none wanted", "127.0.0.1:1", "  anonymous: none\n", "none", ""},
+		{"loopback, tokens", "[::1]:1", tokens, "none", ""},
+		{"loopback, clients", "127.0.0.1:1", clients, "none", ""},
+		{"loopback, tokens, looking wanted", "127.0.0.1:1", tokens + "  anonymous: read\n", "read", ""},
+		{"elsewhere, nothing", "192.0.2.1:1", "", "", noAuthentication},
+		{"elsewhere, TLS alone", "192.0.2.1:1", tls, "", noAuthentication},
+		{"elsewhere, any address", "0.0.0.0:1", "", "", noAuthentication},
+		{"elsewhere, tokens in the clear", "192.0.2.1:1", tokens, "", noTLS},
+		{"elsewhere, looking wanted", "192.0.2.1:1", tokens + tls + "  anonymous: read\n", "", noReading},
+		{"elsewhere, tokens", "192.0.2.1:1", tokens + tls, "none", ""},
+		{"elsewhere, clients", "[2001:db8::1]:1", clients, "none", ""},
+		{"off", "", tokens, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, _, err := load(t, "leeward.yaml", "zones: {directory: z}\nadmin:\n  listen: \""+tt.listen+"\"\n"+tt.rest, nil)
 			switch {
-			case err != nil && !strings.Contains(err.Error(), tt.want):
-				t.Errorf("got %v, want %s", err, tt.want)
-			case err == nil && string(c.Admin.Anonymous) != tt.want:
-				t.Errorf("got %q, want %s", c.Admin.Anonymous, tt.want)
+			case tt.refusal != "":
+				if err == nil || !strings.Contains(err.Error(), tt.refusal) {
+					t.Errorf("got the error %v, want %s", err, tt.refusal)
+				}
+			case err != nil:
+				t.Error(err)
+			case string(c.Admin.Anonymous) != tt.anonymous:
+				t.Errorf("got %q, want %q", c.Admin.Anonymous, tt.anonymous)
 			}
 		})
 	}
