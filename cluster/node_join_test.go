@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -76,6 +77,7 @@ func TestLostMemberIsFoundAgain(t *testing.T) {
 
 // Nodes call lost members, so they meet at once after a cut, wherever the round of joins is. This costs little.
 func TestLostMembersAreCalled(t *testing.T) {
+	testenv.Long(t)
 	for _, c := range []struct {
 		nodes, apart int
 		within       time.Duration

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 func challenge(key string, version time.Time, issuer string) Note {
@@ -201,6 +203,7 @@ func TestNoteFitsAPacket(t *testing.T) {
 // After the nodes have compared their notes, all have the same notes. The order of arrival and the loss of messages do not matter. The
 // result equals that of expectedNotes().
 func TestNotesConverge(t *testing.T) {
+	testenv.Long(t)
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 1))

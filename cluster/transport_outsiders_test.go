@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -137,6 +138,7 @@ func sendStream(to netip.AddrPort, what []byte, times int) {
 
 // Whatever outsiders send, a node continues to work, and uses no more memory afterwards.
 func TestOutsiders(t *testing.T) {
+	testenv.Long(t)
 	a := run(t, Options{Name: "a", Listen: netip.MustParseAddrPort("127.0.0.1:0"), Keys: oneKey(testKey)})
 	b := run(t, Options{Name: "b", Listen: netip.MustParseAddrPort("127.0.0.1:0"), Keys: oneKey(testKey), Join: []string{a.Addr().String()}})
 	waitFor(t, a, "both are members", func() bool { return len(a.Alive()) == 2 })
@@ -267,6 +269,7 @@ func TestUncheckedEncryptionOfMemberlist(t *testing.T) {
 // A sender that has the key can invent members, but only as many as fit into the member table. They cannot replace living members, and
 // their data has the same size limits.
 func TestNamesAreBounded(t *testing.T) {
+	testenv.Long(t)
 	inWorld(t, func(w *world) {
 		nodes := w.cluster(2)
 		nodes[1].Publish(votes(3, 1), steering.Demand{}, steering.Load{})

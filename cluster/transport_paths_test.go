@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -47,6 +48,7 @@ func (m *memnet) die(dead ...netip.AddrPort) {
 
 // No heartbeat is missed on either side, whichever address of a node fails.
 func TestAnAddressDies(t *testing.T) {
+	testenv.Long(t)
 	for name, dead := range map[string][]netip.AddrPort{
 		"the first of one":               {at(2)},
 		"the second of one":              {alt(2)},

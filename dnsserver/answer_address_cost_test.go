@@ -11,6 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 	"leeward/zones"
 )
@@ -56,6 +57,7 @@ func worldByAddress(t testing.TB) (w *world, queries [][]byte) {
 }
 
 func TestAnswersByAddressAllocateNothing(t *testing.T) {
+	testenv.Long(t)
 	w, queries := worldByAddress(t)
 	out, client := make([]byte, 0, maxMessage), netip.MustParseAddr("81.2.69.142")
 	for i, query := range queries {

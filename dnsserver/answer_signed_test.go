@@ -10,6 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/signing"
@@ -30,6 +31,7 @@ func (w *world) signAll(nsec3 bool) {
 // TestAllIsSigned asks for many types at all names of all zones, in several states of health. Each RRset for which a zone is
 // authoritative must have a valid signature.
 func TestAllIsSigned(t *testing.T) {
+	testenv.Long(t)
 	t.Run("NSEC", func(t *testing.T) { testAllIsSigned(t, false) })
 	t.Run("NSEC3", func(t *testing.T) { testAllIsSigned(t, true) })
 }

@@ -107,6 +107,7 @@ hangs on northway: apart failover nearest own.failover pinned two
 // TestWhatIfIsWhatHappens compares forecasts for each place, and for each pair of places, with the real answers to
 // several clients.
 func TestWhatIfIsWhatHappens(t *testing.T) {
+	testenv.Long(t)
 	w := newWorld(t)
 	uplinks := func(places []steering.Place) (names []string) {
 		for _, p := range places {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 	"leeward/zones"
 )
@@ -154,6 +155,7 @@ func allCounts(s *Server) string {
 // Prepared answers are the computed ones, octet for octet, and count alike. Each view follows one whose answers are
 // prepared, and often differs from it in only one thing.
 func TestPreparedIsTheReference(t *testing.T) {
+	testenv.Long(t)
 	s, w := newTwoServers(t), newWorld(t)
 	judged := func(state string, w *world, f steering.Facts) {
 		w.publish(f)

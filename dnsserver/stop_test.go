@@ -157,6 +157,7 @@ func accepts(s *service) bool {
 
 // TestStopDoesNotWaitForTheDeaf: the server stops long before the idle timeout, even if a client does not read its answers.
 func TestStopDoesNotWaitForTheDeaf(t *testing.T) {
+	testenv.Long(t)
 	s := start(t, &Transports{Idle: time.Hour}, "127.0.0.1:0")
 	deaf := s.dial(t, "tcp")
 	query := withLength(pack(t, 1, "big.example.com.", "A"))

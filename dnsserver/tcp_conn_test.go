@@ -84,6 +84,7 @@ func TestHalfClosed(t *testing.T) {
 
 // TestTransferOutlivesIdle: a client that slowly reads a transfer is not idle, even if it sends nothing.
 func TestTransferOutlivesIdle(t *testing.T) {
+	testenv.Long(t)
 	const idle = 2 * time.Second
 	s, z := startPrimary(t, &Transports{Idle: idle}, 20_000)
 	conn := narrow(t, s)
@@ -105,6 +106,7 @@ func TestTransferOutlivesIdle(t *testing.T) {
 // TestDeafTransfer: a client that starts a transfer and stops reading is disconnected, and its transfer slot is
 // released.
 func TestDeafTransfer(t *testing.T) {
+	testenv.Long(t)
 	s, z := startPrimary(t, &Transports{Idle: time.Second}, 50_000)
 	for range maxTransfers + 1 {
 		write(t, narrow(t, s), withLength(pack(t, 1, "example.", "AXFR")))

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // succession is a service, and one that replaces it.
@@ -116,6 +118,7 @@ func TestHandOverLosesNothing(t *testing.T) {
 
 // TestHandOverBehindProxy: the new service knows the client, whether the header came before the stop or after it.
 func TestHandOverBehindProxy(t *testing.T) {
+	testenv.Long(t)
 	s := newSuccession(t)
 	behindProxy := func(running *service) {
 		view := plainView(t)
@@ -143,6 +146,7 @@ func TestHandOverBehindProxy(t *testing.T) {
 // TestHandOverAfterTransfer: a transfer ends in the old service, which has freed its port by then. The next query waits
 // for the new one.
 func TestHandOverAfterTransfer(t *testing.T) {
+	testenv.Long(t)
 	s := newSuccession(t)
 	old, z := startPrimary(t, s.old, 20000)
 	conn := narrow(t, old)

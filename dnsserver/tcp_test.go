@@ -17,6 +17,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/zones"
 )
 
@@ -274,6 +275,7 @@ func appendAddresses(text []byte, owner string, n int) []byte {
 
 // TestIdleTimeStartsAnew: each query restarts the idle timeout. The test is repeated if it was delayed itself.
 func TestIdleTimeStartsAnew(t *testing.T) {
+	testenv.Long(t)
 	const idle = 500 * time.Millisecond
 	s := start(t, &Transports{Idle: idle}, "127.0.0.1:0")
 	query := withLength(pack(t, 1, "mail.example.com.", "A"))
@@ -315,6 +317,7 @@ func TestIdleTimeEnds(t *testing.T) {
 
 // TestClientThatNeverReads: a client that never reads its answers is disconnected, and does not delay other clients.
 func TestClientThatNeverReads(t *testing.T) {
+	testenv.Long(t)
 	s := start(t, &Transports{Idle: time.Second}, "127.0.0.1:0")
 	deaf := s.dial(t, "tcp").(*net.TCPConn)
 	if err := deaf.SetReadBuffer(4096); err != nil {
@@ -413,6 +416,7 @@ func TestClosedBeforeItsTurn(t *testing.T) {
 
 // TestSlowReader: a client that reads slowly gets all its answers, even if this takes longer than the idle timeout.
 func TestSlowReader(t *testing.T) {
+	testenv.Long(t)
 	const idle, queries = 2 * time.Second, 300
 	s := start(t, &Transports{Idle: idle}, "127.0.0.1:0")
 	view := *s.Server.View()
@@ -431,6 +435,7 @@ func TestSlowReader(t *testing.T) {
 // TestWaitingIsCheap: an idle connection keeps no buffer, only an incomplete query. The measured memory includes the client, and the
 // stack of the goroutine.
 func TestWaitingIsCheap(t *testing.T) {
+	testenv.Long(t)
 	const conns, bound = 500, 12 << 10
 	query := withLength(pack(t, 1, "mail.example.com.", "A"))
 	for _, row := range []struct {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // resolvers are the resolvers of one operator.
@@ -28,6 +30,7 @@ const countryScopes = 20_000
 // TestDefaultRateLimit simulates honest resolvers, and compares the share of their queries over the default limit: usually, with a TTL of
 // 30 seconds, and in an outage, with 5 seconds. Resolvers over the limit still get answers, but over TCP.
 func TestDefaultRateLimit(t *testing.T) {
+	testenv.Long(t)
 	for _, row := range []struct {
 		name            string
 		resolvers       resolvers

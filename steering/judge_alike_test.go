@@ -3,10 +3,13 @@ package steering
 import (
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // TestAlikeVerdicts: if two random verdicts choose alike, each client gets the same answer from both.
 func TestAlikeVerdicts(t *testing.T) {
+	testenv.Long(t)
 	alike := 0
 	for seed := range uint64(200) {
 		w := newWorld(seed)

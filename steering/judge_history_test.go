@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // The test has the rows of the table above limitChanges(). Each has the measured states, second by second, and the verdicts that
@@ -38,6 +40,7 @@ func TestDamp(t *testing.T) {
 
 // Whatever is measured, a verdict changes at most maxChanges times within changeWindow. This also applies to upstreams.
 func TestMaxChanges(t *testing.T) {
+	testenv.Long(t)
 	n := network(t, "a: north", "b: north", "c: east", "d: west")
 	rng := newRand(7)
 	for _, levels := range []string{"UD", "URD", "UURRD", "DRU"} {

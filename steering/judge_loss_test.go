@@ -257,6 +257,7 @@ func TestClientsThatBringTheLoss(t *testing.T) {
 
 // If they can move on, they return when their own colo is clean, and stay away longer after each relapse.
 func TestClientsThatBringTheLossReturnLessOften(t *testing.T) {
+	testenv.Long(t)
 	moved := movesOfHeavyClients(t, &allRules)
 	if len(moved) < 3 || len(moved) > 5 {
 		t.Errorf("the clients of lhr left after %v s; want three to five times", moved)

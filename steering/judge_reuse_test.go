@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // nodePair has two nodes, each on a server that both probe. Further services only add to the number.
@@ -80,6 +82,7 @@ func TestFailoverTimeDoesNotDependOnServices(t *testing.T) {
 
 // A lasting failure is judged again only when a rule's time ends, and its verdict is complete all the same.
 func TestLastingFailureIsReused(t *testing.T) {
+	testenv.Long(t)
 	for _, detail := range []string{timedOut, refused, "certificate has expired"} {
 		p := newNodePair(t, fewServices+1)
 		p.vote(Vote{State: VoteDown, Detail: detail})

@@ -141,6 +141,7 @@ func TestDownVotesThatHelp(t *testing.T) {
 
 // No answer is ever empty: there is an address for every verdict, region, slice and node.
 func TestNoAnswerIsEmpty(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(500) {
 		w := newWorld(seed)
 		n, rng := w.n, w.rng

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // versionOf returns the text of a random valid version of the zone z, with owners in upper and lower case, RRsets of
@@ -160,6 +162,7 @@ func sameChange(a, b *Change) bool {
 }
 
 func TestBetweenVersions(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(500) {
 		checkVersions(t, seed)
 	}

@@ -107,6 +107,7 @@ func recordsOf(z *Zone) map[Record]bool {
 
 // TestChainWithRecords adds records to signed zones. The updated chain must equal a new chain.
 func TestChainWithRecords(t *testing.T) {
+	testenv.Long(t)
 	draw := rand.New(rand.NewPCG(18, 3))
 	key := signing.Secret{1}.Key("\x07example\x00", signing.ECDSAP256, 0)
 	for n := range 200 {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 const extraZone = `
@@ -132,6 +134,7 @@ func answerText(t testing.TB, z *Zone, query string) string {
 // A zone answers with additional records as if its file had them, except where they would hide a wildcard. This also applies to large
 // zones, which use shards.
 func TestWithIsAsWritten(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 7))
 		var text strings.Builder

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/internal/virtual"
 	"leeward/steering"
 )
@@ -100,6 +101,7 @@ func TestDistanceIsNoFailure(t *testing.T) {
 }
 
 func TestCalmServerGetsTwoPagesInEachInterval(t *testing.T) {
+	testenv.Long(t)
 	for _, name := range allChecks() {
 		for _, nodes := range []int{2, 3, 6, 15} {
 			colo{name: name, nodes: nodes}.run(t, func(s *distantServer) {

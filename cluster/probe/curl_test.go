@@ -78,6 +78,7 @@ func packedPage() string {
 }
 
 func TestHTTP1LikeCurl(t *testing.T) {
+	testenv.Long(t)
 	const (
 		ok        = "HTTP/1.1 200 OK|"
 		rest      = "Content-Length: 4||well"
@@ -218,6 +219,7 @@ func TestHTTPSRenegotiates(t *testing.T) {
 }
 
 func TestHTTP2LikeCurl(t *testing.T) {
+	testenv.Long(t)
 	type step = func(*http2.Framer) error
 	header := func(end bool, fields ...string) step {
 		var block bytes.Buffer

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -89,6 +90,7 @@ var ingressFaults = map[string]reply{
 }
 
 func TestNamesOfAnIngressFallAndRiseTogether(t *testing.T) {
+	testenv.Long(t)
 	for fault, a := range ingressFaults {
 		for _, names := range []int{30, 60, 200, 300} {
 			g := newIngress(t, names)
@@ -120,6 +122,7 @@ func TestNamesOfAnIngressFallAndRiseTogether(t *testing.T) {
 }
 
 func TestBrokenApplicationsFailAlone(t *testing.T) {
+	testenv.Long(t)
 	for fault, a := range ingressFaults {
 		for _, broken := range []int{1, 50, 150} {
 			g, within := newIngress(t, 200), 90*time.Second

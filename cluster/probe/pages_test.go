@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/internal/util"
 	"leeward/internal/virtual"
 	"leeward/steering"
@@ -184,6 +185,7 @@ func TestSlowNamesOfOneServerTakeTurns(t *testing.T) {
 }
 
 func TestManyNamesDoNotRushAServer(t *testing.T) {
+	testenv.Long(t)
 	const second = time.Second
 	for _, row := range []struct {
 		names        int

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/internal/util"
 	"leeward/steering"
 )
@@ -168,6 +169,7 @@ func FuzzHistory(f *testing.F) {
 
 // For long sequences with lossy votes and repeated falls, the vote must equal that of the reference.
 func TestHistoryAgreesWithReference(t *testing.T) {
+	testenv.Long(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 120 {
 		in := []byte{byte(random.Uint32()), byte(random.Uint32()), byte(random.Uint32()), byte(random.Uint32())}

@@ -21,6 +21,7 @@ import (
 //
 // UPGRADES_UNDER_LOAD=10 runs ten upgrades with ten times the load. With 0 there is no upgrade, for comparison.
 func TestUpgrade(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	testenv.Tool(t, "dnsperf")
 	upgrades, rate, seconds := 2, 2000, 4

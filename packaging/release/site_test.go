@@ -35,6 +35,7 @@ func siteFiles(t *testing.T) (dir string, content map[string]string) {
 
 // The pages load only files of the site, and their links lead to files and anchors that exist.
 func TestSiteLinks(t *testing.T) {
+	testenv.Long(t)
 	_, content := siteFiles(t)
 	link := regexp.MustCompile(`<(\w+) [^>]*(?:href|src|action)="([^"#]*)#?([^"]*)"`)
 	for name, text := range content {
@@ -59,6 +60,7 @@ func TestSiteLinks(t *testing.T) {
 
 // Each entry of titles.js is for a section that exists.
 func TestSiteOtherTitles(t *testing.T) {
+	testenv.Long(t)
 	_, content := siteFiles(t)
 	entries := regexp.MustCompile(`(?m)^  "([^"#]*)#?([^"]*)":`).FindAllStringSubmatch(content["titles.js"], -1)
 	if len(entries) == 0 {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 	"leeward/steering/geo"
 )
@@ -64,6 +65,7 @@ func TestParseNetsRefuses(t *testing.T) {
 
 // However long the words of a file are, the error is short and comes at once.
 func TestErrorsOfTheMapAreShort(t *testing.T) {
+	testenv.Long(t)
 	n := network(t, demo...)
 	long := strings.Repeat("9", 5_000_000)
 	for _, text := range []string{

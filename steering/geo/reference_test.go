@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -143,6 +144,7 @@ func sibling(p netip.Prefix) netip.Prefix {
 // The map agrees with the reference on every address. All addresses in a scope have the same result. In the sibling of the scope, some
 // address has another result.
 func TestMapAgreesWithALinearSearch(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(300) {
 		r, m := dice{rand.New(rand.NewPCG(seed, 0))}.world(t)
 		for what, of := range map[string]struct {

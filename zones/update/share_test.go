@@ -9,6 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/zones"
 )
 
@@ -112,6 +113,7 @@ func TestPreparedZone(t *testing.T) {
 }
 
 func TestHistoriesOfManyZones(t *testing.T) {
+	testenv.Long(t)
 	k := newKeeper(t)
 	text := strings.Repeat("\xff"+strings.Repeat("x", 255), 200)
 	sum := 0

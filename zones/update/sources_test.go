@@ -9,6 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/zones"
 )
 
@@ -127,6 +128,7 @@ func TestSourceRequests(t *testing.T) {
 
 // Each source sees the zone that it would have alone, and the union that is built step by step equals one built anew.
 func TestSourcesAtRandom(t *testing.T) {
+	testenv.Long(t)
 	changes := []string{
 		"+a.z. 60 A 192.0.2.1", "+a.z. 30 A 192.0.2.2", "+a.z. 60 AAAA 2001:db8::1", "+a.z. 60 CNAME x.test.",
 		"+a.z. 20 CNAME y.test.", "+a.z. 60 TXT t", "+a.z. 10 TXT u", "/a.z. 0 A 192.0.2.1", "~a.z. 0 TXT t", "%a.z. 0 A",

@@ -9,12 +9,14 @@ import (
 
 	"github.com/miekg/dns"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/zones/delegation"
 	"leeward/zones/delegation/survey"
 )
 
 // A lost reply does not prove that there is no DS.
 func TestParentDropsQueryForDS(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	parent := startFaultyForwarder(t, false, func(m *dns.Msg) bool { return m.Question[0].Qtype != dns.TypeDS })
 	s := survey.Survey{Zone: "new.example.com.", Parent: []netip.AddrPort{parent}, Patience: time.Second}

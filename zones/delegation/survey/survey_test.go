@@ -179,6 +179,7 @@ func TestLookedUp(t *testing.T) {
 
 // Many dead servers take no longer to survey than one.
 func TestDead(t *testing.T) {
+	testenv.Long(t)
 	s := &survey.Survey{Patience: shortTimeout, Zone: "example.com.", Undelegated: true, Known: map[string][]netip.AddrPort{}}
 	for _, host := range []string{"a", "b", "c", "d", "e", "f"} {
 		s.Known[host+".example.net."] = []netip.AddrPort{free(t, "127.0.1.2")}

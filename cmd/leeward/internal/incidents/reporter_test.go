@@ -83,6 +83,7 @@ func TestManyNodes(t *testing.T) {
 // An upstream fails for six seconds. 80 seconds later it fails again, and stays down. The nodes record one incident, which starts
 // with the second failure.
 func TestBlipBeforeOutage(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(8) {
 		w := newSimulation(t, seed, 6, 2*time.Second)
 		w.set("down", tenUplinks("northway")[:3]...)
@@ -121,6 +122,7 @@ func TestWrongClock(t *testing.T) {
 
 // Both sides of a split report what they see.
 func TestSplit(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(8) {
 		w := newSimulation(t, seed, 6, time.Second)
 		for i, n := range w.nodes {
@@ -295,6 +297,7 @@ func TestIgnoredReport(t *testing.T) {
 
 // An uplink that flaps for half an hour is one incident, and its reports fit on few pages.
 func TestFlapping(t *testing.T) {
+	testenv.Long(t)
 	w := newSimulation(t, 5, 6, time.Second)
 	for range 90 {
 		w.set("down", "uplink:iad/northway")

@@ -15,10 +15,12 @@ import (
 	"leeward/cmd/leeward/internal/config"
 	"leeward/cmd/leeward/internal/incidents/notification"
 	"leeward/cmd/leeward/internal/incidents/risks"
+	"leeward/dnsserver/interop/testenv"
 	"leeward/internal/trouble"
 )
 
 func TestRiskIsSentEachWeekAndClosed(t *testing.T) {
+	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
 		began, log := time.Now(), slog.New(slog.DiscardHandler)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leeward/cmd/leeward/internal/api"
+	"leeward/dnsserver/interop/testenv"
 	"leeward/internal/util"
 	"leeward/steering/incident"
 )
@@ -170,6 +171,7 @@ func (f *fleet) pages(t *testing.T, minutes int) string {
 }
 
 func TestOneFaultIsOnePage(t *testing.T) {
+	testenv.Long(t)
 	const servers = "a1 a2 a3 b1 b2 b3 c1 c2 c3 d1 d2 d3 e1 e2 e3 f1 f2 f3"
 	dies := func(on string, at int) []fault { return inTurn(on, at, 0, aDay) }
 	and := slices.Concat[[]fault]

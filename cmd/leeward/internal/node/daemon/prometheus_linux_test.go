@@ -33,6 +33,7 @@ const (
 
 // promtool accepts the alert rules and runs their tests. It rejects a broken rule.
 func TestRulesByPromtool(t *testing.T) {
+	testenv.Long(t)
 	promtool := testenv.Tool(t, "promtool")
 	tests := []string{"test", "rules", rulesTests, rulesStories, rulesDay}
 	for _, args := range [][]string{{"check", "rules", rulesFile}, tests} {

@@ -71,7 +71,7 @@ func TestWorldKeepsTrueAlarms(t *testing.T) {
 		{fourColos, "5s 20s host a\n5s 20s host d\n5s 40s link s", "ended north", 65 * time.Second},
 	} {
 		t.Run(row.events, func(t *testing.T) {
-			if n > 1 {
+			if n > 0 {
 				testenv.Long(t)
 			}
 

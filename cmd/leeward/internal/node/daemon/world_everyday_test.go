@@ -165,6 +165,7 @@ func TestWorldsOfInitAreGoodGuests(t *testing.T) {
 
 // With the default settings, too, slow pages take one worker for each node, and a slow server beats a broken one.
 func TestWorldLeavesWorkersToVisitors(t *testing.T) {
+	testenv.Long(t)
 	s := mustParse(t, twoNodes+" with=workers\n0s 0s error a\n10s 0s backup b")
 	during(t, s, 10*time.Second, func(w *world) {
 		for at := w.now(); at < time.Minute; at += time.Second {
@@ -179,6 +180,7 @@ func TestWorldLeavesWorkersToVisitors(t *testing.T) {
 
 // After short deploys clients return at once, but not to a server that keeps crashing.
 func TestWorldSkipsRampAfterBlip(t *testing.T) {
+	testenv.Long(t)
 	for events, allBack := range map[string]bool{"60s 8s error a": true, "5s 15s error a\n53s 15s error a": false} {
 		during(t, mustParse(t, twoOfInit+"\n"+events), 95*time.Second, func(w *world) {
 			if back := len(w.referee.census("b", "a")); (back == censusSize) != allBack {
@@ -209,6 +211,7 @@ func TestWorldsSleepThroughADay(t *testing.T) {
 
 // A dead primary looks like a cut. Beside a broken standby, that must not keep the alarm from a pager for long.
 func TestWorldSaysDownAfterLongSilence(t *testing.T) {
+	testenv.Long(t)
 	during(t, mustParse(t, twoOfInit+"\n5s 0s host a\n15s 0s error b"), 2*time.Minute, func(w *world) {
 		early := w.referee.effects()
 		w.runUntil(4 * time.Minute)

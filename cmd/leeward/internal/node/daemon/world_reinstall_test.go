@@ -233,6 +233,7 @@ func (r reinstaller) settle(records string, held bool) bool {
 
 // Only the first start with a mark that init has just made tells a new primary from one that has lost its disk.
 func TestPrimaryWithoutStandby(t *testing.T) {
+	testenv.Long(t)
 	const joined = "mark, start h, wait 9, start i, wait 20, "
 	for name, row := range map[string]struct {
 		story              string

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/steering"
 )
 
@@ -77,6 +78,7 @@ func sameAnswers(ask func(steering.TargetID) bool) func(steering.TargetID) bool 
 
 // TestWorldsThatFailed checks the reuse in all stored worlds. That proves something only if they do reuse verdicts.
 func TestWorldReusesVerdicts(t *testing.T) {
+	testenv.Long(t)
 	for _, name := range []string{"old_ca_on_one_node", "heard_but_deaf", "cut_path_before_a_lossy_node"} {
 		text, err := os.ReadFile("testdata/worlds/" + name + ".txt")
 		if err != nil {

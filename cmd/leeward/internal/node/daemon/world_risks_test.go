@@ -386,6 +386,7 @@ func TestWorldsAskSecondaryOfDelegation(t *testing.T) {
 
 // The incident starts a test, so its message knows what clients really get.
 func TestWorldSaysUpOnlyIfNameLeadsHere(t *testing.T) {
+	testenv.Long(t)
 	for record, want := range map[string][]string{
 		"www CNAME www.leeward": {`^incident.open www.example.com is up, now on the standby \(100.66.0.10\)`},
 		"www A 100.65.0.10":     {"^incident.open DOWN: www.example.com does not lead to Leeward"},

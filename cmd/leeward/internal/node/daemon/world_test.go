@@ -58,30 +58,32 @@ func tell(t *testing.T, s *story, seed uint64) *referee {
 	return r
 }
 
-// TestWorldsThatFailed runs the stories in testdata/worlds. Outside CI, it runs only the first with each kind of event.
-func TestWorldsThatFailed(t *testing.T) { tellStored(t, "testdata/worlds") }
+// TestWorldsThatFailed runs the stories in testdata/worlds.
+func TestWorldsThatFailed(t *testing.T) {
+	tellStored(t, "testdata/worlds", "all_certificates_expire", "all_fail_alike", "blind_node_keeps_the_standby",
+		"blocked_probes_of_a_colo", "boot_with_two_addresses", "both_servers_fail_at_once",
+		"burst_behind_lossy_witnesses", "check_edited_on_primary", "closed_dns_port")
+}
 
 // TestWorldsOfColos runs the stories in testdata/colos: the ordinary week of an operator with several colos.
-func TestWorldsOfColos(t *testing.T) { tellStored(t, "testdata/colos") }
+func TestWorldsOfColos(t *testing.T) { tellStored(t, "testdata/colos", "probed_server_dies") }
 
-func tellStored(t *testing.T, dir string) {
+// tellStored runs the stories in a folder. Outside CI, it runs only the samples.
+func tellStored(t *testing.T, dir string, samples ...string) {
 	files, _ := filepath.Glob(dir + "/*.txt")
-	kinds := map[string]bool{}
 	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+		name := strings.TrimSuffix(filepath.Base(file), ".txt")
+		t.Run(name, func(t *testing.T) {
+			if !slices.Contains(samples, name) {
+				testenv.Long(t)
+			}
+
 			text, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			s, known := mustParse(t, string(text)), len(kinds)
-			for _, e := range s.events {
-				kinds[e.kind] = true
-			}
-			if len(kinds) == known {
-				testenv.Long(t)
-			}
-
+			s := mustParse(t, string(text))
 			seed := *firstWorld
 			if _, number, ok := strings.Cut(string(text), "# Seed: "); ok { // the story needs these losses
 				if _, err := fmt.Sscan(number, &seed); err != nil {
@@ -190,6 +192,7 @@ func TestWorldAnnouncesDeadSourceOnce(t *testing.T) {
 // The promises do not compare two servers that both fail. Here clients must get the better one within a minute, and
 // keep it.
 func TestWorldGivesLeastBad(t *testing.T) {
+	testenv.Long(t)
 	for _, faults := range []string{
 		"error a share=50\n5s 180s error b share=13",
 		"error a\n5s 180s late b",
@@ -291,6 +294,7 @@ func TestWorldNeedsNoExcuseForLostIPv4(t *testing.T) {
 
 // Clients return gradually on all nodes, even if the server's own node has missed the failure.
 func TestWorldRampsOnAllNodes(t *testing.T) {
+	testenv.Long(t)
 	for _, fault := range []string{"host a", "reinstall a", "link a", "firewall a", "refuse a\n35s 2s crash b"} {
 		s := mustParse(t, "servers=ab nodes=ab witnesses=w policy=failover\n5s 20s "+fault)
 		during(t, s, 45*time.Second, func(w *world) {
@@ -374,6 +378,7 @@ func TestWorldNamesTheObserverInColo(t *testing.T) {
 
 // status --votes names the rule that sets a vote aside, and no rule for the votes that count.
 func TestWorldNamesTheRule(t *testing.T) {
+	testenv.Long(t)
 	for _, row := range []struct{ setup, fault, want string }{
 		{"", "ca b", "lone-wrong-answer"},
 		{"", "link b share=25", "mutual-loss"},

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leeward/dnsserver/interop/testenv"
 	"leeward/zones"
 )
 
@@ -164,6 +165,7 @@ func TestFirstUpdateWithoutOneNode(t *testing.T) {
 
 // If all nodes have lost their logs, the new log must begin with the newest records, on whichever node they are.
 func TestNewLogBeginsWithNewestRecords(t *testing.T) {
+	testenv.Long(t)
 	for _, row := range []struct {
 		node      string // has the records
 		away      bool   // while others want to begin the log

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // lostText returns the content of the files with lost changes.
@@ -35,6 +37,7 @@ func (w *network) snapshot(t *testing.T, name string) (restore func()) {
 // The only voter takes no change before it has learned, and the node that is furthest continues the log.
 // The time of its election is random, and must not shorten the wait for the others.
 func TestRestoredVoterLearnsFirst(t *testing.T) {
+	testenv.Long(t)
 	for range 5 {
 		synctest.Test(t, restoreOnlyVoter)
 	}
