@@ -7,11 +7,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // TestAway lets a node be away for so long that it gets a snapshot instead of the entries that it lacks. Afterwards it must be able to open
 // its directory again, even if its process was killed right after it got the snapshot.
 func TestAway(t *testing.T) {
+	testenv.Long(t)
 	t.Run("running", func(t *testing.T) { run(t, func(t *testing.T, w *world) { away(t, w, false) }) })
 	t.Run("killed", func(t *testing.T) { run(t, func(t *testing.T, w *world) { away(t, w, true) }) })
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // outcomes remembers what the askers were told.
@@ -53,6 +55,7 @@ func (o *outcomes) ask(n *node) {
 // TestChaos stops, disconnects and starts voters at random, while all nodes ask. What was acknowledged must be on all nodes in the end,
 // once and in the same order, and what was refused on none.
 func TestChaos(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			run(t, func(t *testing.T, w *world) {
@@ -104,7 +107,7 @@ func TestChaos(t *testing.T) {
 				for _, name := range abc {
 					w.start(name, abc...)
 				}
-				w.ask("a", "last", w.leader())
+				w.ask("a", "last", w.lastingLeader())
 				w.until("all nodes have the same entries", func() bool {
 					entries := w.nodes["a"].values.list()
 					return len(entries) > 0 && entries[len(entries)-1] == "last" && w.same(entries)

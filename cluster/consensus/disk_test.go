@@ -174,6 +174,7 @@ func TestLock(t *testing.T) {
 
 // TestSize writes 20,000 entries of 1,000 octets in 400 seconds. The directory must stay small, and private.
 func TestSize(t *testing.T) {
+	testenv.Long(t)
 	run(t, func(t *testing.T, w *world) {
 		c := &counter{}
 		w.machine = c

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // TestRecover loses two of three voters. They come back later, with their old logs.
@@ -108,6 +110,7 @@ func (w *world) recoverFails(name string) {
 
 // TestRecoverWhileRunning cuts a node off from a majority of several, which must keep its log.
 func TestRecoverWhileRunning(t *testing.T) {
+	testenv.Long(t)
 	run(t, func(t *testing.T, w *world) {
 		w.startAll(abc...)
 		d := w.start("d", abc...)

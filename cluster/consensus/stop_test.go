@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // stopsWithin stops a node, and expects that it takes no longer than a limit.
@@ -25,6 +27,7 @@ func (w *world) stopsWithin(name string, limit time.Duration) {
 
 // A leader that is cut off for a moment gets replies of a newer term to the entries that it has sent meanwhile.
 func TestStopAfterCut(t *testing.T) {
+	testenv.Long(t)
 	run(t, func(t *testing.T, w *world) {
 		w.startAll(abc...)
 		for round := range 12 {
@@ -76,6 +79,7 @@ func TestStopWhileRaftHangs(t *testing.T) {
 
 // After transfers of the leadership that failed, Raft may believe for ever that one is in progress. The node must still be able to lead.
 func TestLeadsAfterFailedTransfers(t *testing.T) {
+	testenv.Long(t)
 	defer func() { // Raft's goroutine for the transfer never ends, and package synctest reports it
 		if p := recover(); p != nil && !strings.Contains(fmt.Sprint(p), "blocked goroutines remain") {
 			panic(p)

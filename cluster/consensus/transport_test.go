@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"leeward/dnsserver/interop/testenv"
 )
 
 // A node that was away for a minute must have the new entries soon after its start.
@@ -30,6 +32,7 @@ func TestReturn(t *testing.T) {
 
 // Over a slow connection, a node that was away must get many large entries, too.
 func TestLargeEntries(t *testing.T) {
+	testenv.Long(t)
 	run(t, func(t *testing.T, w *world) {
 		w.startAll(abc...)
 		leader := w.leader()

@@ -169,6 +169,37 @@ func (w *world) leader() (leader string) {
 	return leader
 }
 
+// lastingLeader waits until the election is over, and returns the name of the winner.
+func (w *world) lastingLeader() (leader string) {
+	w.t.Helper()
+	w.until("the election is over", func() bool {
+		leader = w.leader()
+		return w.isUnopposed(leader)
+	})
+	return leader
+}
+
+// isUnopposed reports whether a leader accepts requests, and no node has a later term. A candidate that already names
+// the leader can still get a pre-vote that was on its way. It then raises its term, which deposes the leader. Such a
+// pre-vote arrives before the leader has committed its first entry.
+func (w *world) isUnopposed(leader string) bool {
+	term, accepts := w.nodes[leader].election()
+	return accepts && !slices.ContainsFunc(w.living(), func(name string) bool {
+		other, _ := w.nodes[name].election()
+		return other > term
+	})
+}
+
+// election returns the node's term, and whether it accepts requests as the leader.
+func (n *node) election() (term uint64, accepts bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.session == nil {
+		return 0, false
+	}
+	return n.session.raft.CurrentTerm(), n.lead != nil && n.lead.accepts
+}
+
 // awaitLeader waits until a node knows the leader, and returns its name.
 func (n *node) awaitLeader() string {
 	n.world.t.Helper()
