@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"leeward/cmd/internal/tool"
-	"leeward/cmd/leeward-bench/internal/limits"
 )
 
 func main() { os.Exit(tool.Run(rootCommand(), os.Args[1:], os.Stdout, os.Stderr)) }
@@ -21,8 +20,9 @@ type settings struct {
 	seconds      float64 // the same
 	only         []string
 	peers        []string
-	choosesPeers bool // so limits that need other peers may stay unchecked
+	choosesPeers bool // so limits may stay unchecked
 	leeward      string
+	release      string
 	database     string
 	serverCPUs   []int
 	loadCPU      int
@@ -40,12 +40,13 @@ func rootCommand() *cobra.Command {
 turns: each has one processor for itself, and another processor sends the queries. The speed of a shared host varies, but
 the ratio of two servers in the same round hardly does. Servers that are not installed are skipped.
 
-Important ratios have a goal and a limit. The goal is what Leeward wants to reach. The limit is the ratio of release
-` + limits.Baseline + ` plus the noise of the default rounds, so a ratio above it means that Leeward has become slower.
+Important figures have a goal and a limit. The goal is what Leeward wants to reach. The limit compares it with the last
+release, which takes part in the same rounds, and leaves room for the noise of the default rounds. So a figure above it
+means that Leeward has become slower. The release is built from the Git history, unless --release names a program.
 
 This needs Linux and two idle processors. If they are not idle, use nice -n -10: other programs on these processors cause
-latency and lost queries. All addresses are on loopback or, for the benchmark xdp, which needs root, in network namespaces. So
-nothing leaves the host.
+latency and lost queries. All addresses are on loopback or, for benchmarks that need root, in network namespaces.
+So nothing leaves the host.
 
 Exit codes: 0 no limit was exceeded, even if goals were missed; 1 a limit was exceeded, or a server lost or refused
 queries, or answered wrongly; 2 wrong usage, or this host cannot run it or check all limits. With --peers, limits
@@ -54,6 +55,7 @@ may stay unchecked.`,
   leeward-bench
   leeward-bench static steered --rounds 3 --seconds 1
   leeward-bench --only static,nxdomain --peers nsd,knot,gdnsd,bind,pdns
+  leeward-bench idle calm failover --release /usr/bin/leeward
   leeward-bench tls --peers nsd,bind
   leeward-bench database --database GeoLite2-City.mmdb
   leeward-bench tail --server-cpus 0,2,3`,
@@ -77,6 +79,7 @@ may stay unchecked.`,
 	flags.StringSliceVar(&set.only, "only", nil, "benchmarks to run, like the arguments")
 	flags.StringSliceVar(&set.peers, "peers", []string{"nsd", "knot", "gdnsd"}, "servers to compare with: nsd, knot, gdnsd, bind, pdns")
 	flags.StringVar(&set.leeward, "leeward", "", "`FILE` to test (default: built from this module)")
+	flags.StringVar(&set.release, "release", "", "`FILE` to compare with (default: built from the last release)")
 	flags.StringVar(&set.database, "database", "", "city database in MaxMind's format (default: a generated `FILE`)")
 	flags.IntSliceVar(&set.serverCPUs, "server-cpus", []int{0}, "processors for the server")
 	flags.IntVar(&set.loadCPU, "load-cpu", 1, "processor that sends the queries")

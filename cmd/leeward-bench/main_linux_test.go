@@ -5,18 +5,22 @@ import (
 	"errors"
 	"io"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"leeward/cmd/internal/tool"
 	"leeward/cmd/leeward-bench/internal/benchmark"
+	"leeward/cmd/leeward-bench/internal/colos"
 	"leeward/cmd/leeward-bench/internal/figure"
 	"leeward/cmd/leeward-bench/internal/limits"
 	"leeward/cmd/leeward-bench/internal/peer"
 	"leeward/cmd/leeward-bench/internal/wire"
+	"leeward/cmd/leeward-bench/internal/workload"
 	"leeward/dnsserver/interop/testenv"
 )
 
@@ -115,9 +119,71 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
+func build(t *testing.T) string {
+	t.Helper()
+	program, err := tool.Leeward(t.Context(), "", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return program
+}
+
+// A program with a busy child is worse than the same program without it.
+func TestWorseThanTheRelease(t *testing.T) {
+	testenv.Long(t)
+	good, worse := build(t), filepath.Join(t.TempDir(), "worse")
+	script := "#!/bin/sh\n[ $1 = serve ] && while kill -0 $$; do :; done &\nexec " + good + ` "$@"`
+	if err := tool.WriteFile(worse, script, 0o755); err != nil {
+		t.Fatal(err)
+	}
+
+	var out strings.Builder
+	args := []string{"--leeward", worse, "--release", good, "--peers", "", "--seconds", "1.5", "idle"}
+	code := tool.Run(rootCommand(), args, &out, &out)
+	if code != tool.ExitBad || !strings.Contains(out.String(), "Worse than the release: idle, time ÷ release") {
+		t.Errorf("exit code %d\n%s", code, out.String())
+	}
+}
+
+// A calm cluster has figures. One whose clients have just left a colo has none.
+func TestCalmAndFailover(t *testing.T) {
+	testenv.Long(t)
+	if err := wire.Permitted(); err != nil {
+		t.Skip("needs root: ", err)
+	}
+	ctx, dir := t.Context(), t.TempDir()
+	opts := colos.Options{Program: peer.Leeward(build(t)), Dir: dir, Database: filepath.Join(dir, "city.mmdb")}
+	if err := workload.Database(opts.Database, 10); err != nil {
+		t.Fatal(err)
+	}
+
+	err := colos.With(ctx, opts, func(c *colos.Cluster) error {
+		if err := c.AwaitCalm(ctx); err != nil {
+			return err
+		}
+		if u, err := c.MeasureCalm(ctx, 2*time.Second); err != nil || u.CPU == 0 || u.GossipUDP == 0 || u.Other == 0 {
+			t.Errorf("calm: got %+v, %v", u, err)
+		}
+
+		if _, err := colos.Faults()[0].Failover(c, ctx, 0); err != nil {
+			return err
+		}
+		if u, err := c.MeasureCalm(ctx, time.Second); err == nil {
+			t.Errorf("after a failover: got %+v, want an error", u)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 // A missed goal is only reported. An exceeded limit and lost queries make the command fail.
 func TestLimitsDecideTheExitCode(t *testing.T) {
-	targets := []limits.Target{{Benchmark: "one", Figure: "time", Goal: 1.05, Released: 1.2, Noise: 0.1}}
+	targets := limits.Targets{
+		Goals:  []limits.Target{{Benchmark: "one", Figure: "time", Most: 1.05}},
+		Limits: []limits.Target{{Benchmark: "one", Figure: "time", Most: 1.3}},
+	}
 	for _, row := range []struct {
 		name   string
 		rounds []float64
@@ -130,7 +196,7 @@ func TestLimitsDecideTheExitCode(t *testing.T) {
 		{name: "as released", rounds: []float64{1.25}, says: "0 exceeded, 0 not checked. Goals: 0 met, 1 missed"},
 		{name: "one slow round", rounds: []float64{1.2, 9, 1.2}, says: "1 kept"},
 		{name: "slower", rounds: []float64{1.35}, want: tool.ErrBad, says: "one, time is 1.35, and the limit is 1.30"},
-		{name: "no peer", want: errUnchecked, says: "0 kept, 0 exceeded, 1 not checked. Goals: 0 met, 0 missed"},
+		{name: "no release", want: errUnchecked, says: "0 kept, 0 exceeded, 1 not checked. Goals: 0 met, 0 missed"},
 		{name: "small data", rounds: []float64{1.35}, small: true, says: "0 kept, 0 exceeded, 1 not checked"},
 		{name: "lost queries", rounds: []float64{1}, bad: []string{"5 lost"}, want: tool.ErrBad, says: "one: 5 lost"},
 	} {
@@ -149,7 +215,7 @@ func TestLimitsDecideTheExitCode(t *testing.T) {
 
 // A target of a benchmark that does not exist would never be checked.
 func TestTargetsHaveBenchmarks(t *testing.T) {
-	for _, target := range limits.Targets() {
+	for _, target := range append(limits.All().Goals, limits.All().Limits...) {
 		if _, err := benchmarksOf([]string{target.Benchmark}); err != nil {
 			t.Error(err)
 		}
@@ -167,6 +233,7 @@ func TestUsage(t *testing.T) {
 		{[]string{"sttic"}, tool.ExitUsage, `unknown benchmark "sttic"`},
 		{[]string{"--peers", "djbdns", "static"}, tool.ExitUsage, `unknown server "djbdns" (known: nsd, knot, gdnsd, bind, pdns)`},
 		{[]string{"--rounds", "0", "static"}, tool.ExitUsage, "must be positive"},
+		{[]string{"--release", "missing", "static"}, tool.ExitUsage, "--release: "},
 		{[]string{"--round", "3"}, tool.ExitUsage, "unknown flag: --round"},
 	} {
 		var out strings.Builder

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"leeward/cmd/internal/tool"
+	"leeward/cmd/leeward-bench/internal/baseline"
 	"leeward/cmd/leeward-bench/internal/benchmark"
 	"leeward/cmd/leeward-bench/internal/limits"
 	"leeward/cmd/leeward-bench/internal/peer"
@@ -53,6 +54,10 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 	if err := os.Chmod(dir, 0o755); err != nil { // a server may run as another user
 		return err
 	}
+	release, err := releaseOf(ctx, set, stderr)
+	if err != nil {
+		return err
+	}
 	if set.leeward, err = tool.Leeward(ctx, set.leeward, dir); err != nil {
 		return err
 	}
@@ -62,9 +67,9 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 		}
 	}
 	bench := &benchmark.Bench{Pace: benchmark.Pace{Rounds: set.rounds, Duration: set.duration()},
-		Peers: peers, Leeward: peer.Leeward(set.leeward),
+		Peers: peers, Leeward: peer.Leeward(set.leeward), Release: release,
 		ServerCPUs: set.serverCPUs, LoadCPU: set.loadCPU, Database: set.database, Small: set.small, Dir: dir, Progress: stderr}
-	err = measure(ctx, bench, benchmarks, limits.Targets(), stdout)
+	err = measure(ctx, bench, benchmarks, limits.All(), stdout)
 	if errors.Is(err, errUnchecked) && set.choosesPeers {
 		err = nil
 	}
@@ -74,14 +79,39 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 	return err
 }
 
+// releaseOf returns the program to compare with, or nil.
+func releaseOf(ctx context.Context, set settings, stderr io.Writer) (*peer.Program, error) {
+	if set.release != "" {
+		path, err := filepath.Abs(set.release)
+		if err == nil {
+			_, err = exec.LookPath(path)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--release: %w", err)
+		}
+		return peer.Release(path), nil
+	}
+	if set.small { // checks no limit
+		return nil, nil
+	}
+
+	path, err := baseline.Program(ctx)
+	if err != nil {
+		fmt.Fprintf(stderr, "cannot build the last release (--release uses an existing program): %v\n", err)
+		return nil, ctx.Err()
+	}
+	// A release is built without cgo, which changes speed and memory. Its rival must be built in the same way.
+	return peer.Release(path), os.Setenv("CGO_ENABLED", "0")
+}
+
 var errUnchecked = errors.New("some limits were not checked: install the missing programs, run as root, " +
-	"or choose other benchmarks or --peers")
+	"give --release, or choose other benchmarks")
 
 // measure runs benchmarks and prints their results. It returns tool.ErrBad if a server lost queries or answered
-// wrongly, or if a figure exceeds its limit. Otherwise it returns errUnchecked if a figure is missing.
+// wrongly, or if a figure exceeds its limit. Otherwise it returns errUnchecked if a limit lacks its figure.
 func measure(
 	ctx context.Context, bench *benchmark.Bench, benchmarks []benchmark.Benchmark,
-	targets []limits.Target, out io.Writer,
+	targets limits.Targets, out io.Writer,
 ) error {
 	var all limits.Checks
 	var bad []string
@@ -97,11 +127,11 @@ func measure(
 			result.Figures = nil
 		}
 
-		checks := limits.Compare(targets, r.Name, result.Figures)
+		checks := targets.Compare(r.Name, result.Figures)
 		fmt.Fprintf(out, "## %s: %s\n\nRounds: %d of %v.\n\n", r.Name, r.About, bench.Rounds, bench.Duration)
 		printResult(out, result, checks)
 
-		all = append(all, checks...)
+		all.Add(checks)
 		for _, problem := range result.Bad {
 			bad = append(bad, r.Name+": "+problem)
 		}
@@ -109,10 +139,10 @@ func measure(
 
 	printMachine(out, bench)
 	fmt.Fprintf(out, "\n%s\n", strings.Join(slices.Concat(bad, all.Summary()), "\n"))
-	if len(bad) > 0 || slices.ContainsFunc(all, limits.Check.ExceedsLimit) {
+	if len(bad) > 0 || all.ExceedsLimit() {
 		return tool.ErrBad
 	}
-	if !bench.Small && slices.ContainsFunc(all, limits.Check.IsMissing) {
+	if !bench.Small && all.LacksFigure() {
 		return errUnchecked
 	}
 	return nil
@@ -125,8 +155,7 @@ func printResult(out io.Writer, result benchmark.Result, checks limits.Checks) {
 	}
 	fmt.Fprintln(out)
 
-	if len(checks) > 0 {
-		t := checks.Table()
+	if t := checks.Table(); len(t.Lines) > 0 {
 		t.Print(out)
 		fmt.Fprintln(out)
 	}
@@ -185,6 +214,9 @@ func printMachine(out io.Writer, bench *benchmark.Bench) {
 	}
 	t.Add("Go", runtime.Version())
 	t.Add("leeward", bench.Leeward.Version()+commit())
+	if bench.Release != nil {
+		t.Add(bench.Release.Name, bench.Release.Version())
+	}
 	for _, p := range bench.Peers {
 		t.Add(p.Name, p.Version())
 	}

@@ -21,11 +21,12 @@ type Bench struct {
 	Pace
 	Peers      []*peer.Program
 	Leeward    *peer.Program
-	ServerCPUs []int  // processors that the servers use
-	LoadCPU    int    // processor that the load generator uses
-	Database   string // path of a city database; "": generate one
-	Small      bool   // use a hundredth of the data
-	Dir        string // directory for all files
+	Release    *peer.Program // the Leeward to compare with; nil: none
+	ServerCPUs []int         // processors that the servers use
+	LoadCPU    int           // processor that the load generator uses
+	Database   string        // path of a city database; "": generate one
+	Small      bool          // use a hundredth of the data
+	Dir        string        // directory for all files
 	Progress   io.Writer
 
 	directories int
@@ -35,7 +36,7 @@ type Bench struct {
 type Benchmark struct {
 	Name  string
 	About string
-	Pace  Pace // the default, with which its limits were measured
+	Pace  Pace // the default, for which its limits hold
 	Run   func(ctx context.Context, b *Bench) (Result, error)
 }
 
@@ -48,7 +49,7 @@ type Pace struct {
 // Result is the result of a benchmark.
 type Result struct {
 	Table   table.Table
-	Figures map[string]figure.Spread // by name; package limits has a goal and a limit for some of them
+	Figures map[string]figure.Spread // by name; package limits has a goal or a limit for some of them
 	Notes   []string
 	Bad     []string // servers that lost or refused queries, or answered wrongly
 }
@@ -99,6 +100,27 @@ func (b *Bench) peers(names ...string) []*peer.Program {
 	return util.Filter(b.Peers, func(p *peer.Program) bool { return slices.Contains(names, p.Name) })
 }
 
+// leewards returns the program under test, and then the release, if there is one.
+func (b *Bench) leewards() []*peer.Program {
+	if b.Release == nil {
+		return []*peer.Program{b.Leeward}
+	}
+	return []*peer.Program{b.Leeward, b.Release}
+}
+
+func (b *Bench) isLeeward(p *peer.Program) bool { return slices.Contains(b.leewards(), p) }
+
+// withState gives a Leeward a state directory and an admin socket. It returns other programs as they are.
+func (b *Bench) withState(p *peer.Program, zones string) *peer.Program {
+	if !b.isLeeward(p) {
+		return p
+	}
+
+	stateful := peer.LeewardWithState(p.Path, fmt.Sprintf("{directory: %q}", zones))
+	stateful.Name = p.Name
+	return stateful
+}
+
 // names is the number of names in most zones.
 const names = 10_000
 
@@ -125,6 +147,7 @@ func All() []Benchmark {
 	// Many short rounds give the best ratios, because the speed of a shared host changes within seconds.
 	short, long := Pace{21, 250 * time.Millisecond}, Pace{7, 500 * time.Millisecond}
 	few, once := Pace{3, 2 * time.Second}, Pace{1, 3 * time.Second}
+	minute := Pace{1, time.Minute} // a median of short rounds would hide work that is rare
 	inGo := Pace{5, 100 * time.Millisecond}
 
 	return []Benchmark{
@@ -148,6 +171,11 @@ func All() []Benchmark {
 			attack},
 		{"crowd", "one query per TCP connection, while another network keeps 10,000 slow connections", few, crowd},
 		{"half-idle", "processor time and latency at 20,000 queries per second", short, halfIdle},
+		{"idle", "wake-ups and processor time with one zone, no checks and no queries", minute, idle},
+		{"calm", "processor time and gossip of six colos in which nothing fails", minute,
+			inClusters{measure: (*Bench).measureCalm, compare: compareCalm}.run},
+		{"failover", "time until six colos avoid a failed server, colo or upstream", Pace{6, 3 * time.Second},
+			inClusters{quickReturn: true, measure: (*Bench).measureFailovers, compare: compareFailovers}.run},
 		{"xdp", "processor time over virtual network cards, with answers in the kernel", long, inKernel},
 		{"probes", "processor time of a TCP probe, with 4,000 addresses", long, probes},
 		{"addresses", "three nodes that check 1,000 to 100,000 addresses", once, manyAddresses},

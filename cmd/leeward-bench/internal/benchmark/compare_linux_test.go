@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"leeward/cmd/leeward-bench/internal/internet"
 	"leeward/cmd/leeward-bench/internal/load"
 )
 
@@ -13,7 +14,8 @@ import (
 func contenderWithCost(label string, microseconds ...int) *contender {
 	c := &contender{label: label}
 	for _, us := range microseconds {
-		c.samples = append(c.samples, sample{load.Tally{Correct: 10}, 10 * time.Duration(us) * time.Microsecond})
+		used := 10 * time.Duration(us) * time.Microsecond
+		c.samples = append(c.samples, sample{Tally: load.Tally{Correct: 10}, cpu: used})
 	}
 	return c
 }
@@ -50,15 +52,36 @@ func TestCompared(t *testing.T) {
 	})
 }
 
-// Every policy is compared with the first policy and with its own gdnsd, round by round.
+// Six nodes that exchange 3 MB in an hour each send 12 MB a day, and receive as much. Probes are no gossip.
+func TestCalmTable(t *testing.T) {
+	hour := func(label string, cpu time.Duration, traffic internet.Traffic) *contender {
+		s := sample{Tally: load.Tally{Took: time.Hour}, cpu: cpu, traffic: traffic}
+		return &contender{label: label, samples: []sample{s}}
+	}
+	r := compareCalm([]*contender{
+		hour("leeward", 36*time.Second, internet.Traffic{GossipUDP: 2e6, GossipTCP: 1e6, Other: 5e6}),
+		hour(release, 144*time.Second, internet.Traffic{GossipUDP: 6e6}),
+	})
+
+	wantFigures(t, r, map[string]string{"time ÷ release": "0.25", "gossip ÷ release": "0.50"})
+	if want := []string{"leeward", "1.00", "", "24", "", "16", "8", "40"}; !slices.Equal(r.Table.Lines[0], want) {
+		t.Errorf("got %q, want %q", r.Table.Lines[0], want)
+	}
+}
+
+// Every policy is compared with the first policy and with its own rivals, round by round.
 func TestPolicyTable(t *testing.T) {
 	lost := contenderWithCost("all", 10, 10)
 	lost.problem = "5 of 10 queries lost"
-	r := comparePolicies([]*contender{
-		contenderWithCost("nearest", 10, 20), contenderWithCost("failover", 11, 23),
-		contenderWithCost("weighted", 12, 24), contenderWithCost(gdnsd, 6, 12),
-		lost, contenderWithCost(gdnsd, 1, 1),
+	r := comparePolicies([][]*contender{
+		{contenderWithCost("nearest", 10, 20)},
+		{contenderWithCost("failover", 11, 23)},
+		{contenderWithCost("weighted", 12, 24), contenderWithCost(release, 4, 8), contenderWithCost(gdnsd, 6, 12)},
+		{lost, contenderWithCost(gdnsd, 1, 1)},
 	})
+	if got := r.Figures["weighted ÷ release"].Median; got != 3 {
+		t.Errorf("got the ratio %v to the release, want 3", got)
+	}
 
 	for i, want := range [][]string{
 		{"nearest", "15.00 (10.00..20.00)", "", ""},

@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"leeward/cmd/leeward-bench/internal/internet"
 	"leeward/cmd/leeward-bench/internal/load"
 	"leeward/cmd/leeward-bench/internal/peer"
 	"leeward/cmd/leeward-bench/internal/wire"
@@ -22,7 +23,7 @@ type contender struct {
 	wire       *wire.Wire                                // between server and clients; nil: loopback
 	background func(ctx context.Context, s *peer.Server) // runs during each measurement; may be nil
 
-	firstRoundOnly bool // measure only one start: no limit refers to the server, and it may take minutes
+	firstRoundOnly bool // measure only one start: no goal refers to the server, and it may take minutes
 
 	server       *peer.Server
 	samples      []sample
@@ -33,19 +34,29 @@ type contender struct {
 type sample struct {
 	load.Tally
 	cpu time.Duration // processor time that the server used
+
+	wakeups   int              // of an idle server
+	traffic   internet.Traffic // of a whole cluster
+	failovers []time.Duration  // for each of colos.Faults
 }
 
 // rivals returns a contender for each of the named peers that is installed.
 func (b *Bench) rivals(w workload.Workload, names ...string) []*contender {
-	return util.Map(b.peers(names...), func(p *peer.Program) *contender {
-		return &contender{label: p.Name, program: p, workload: w}
-	})
+	return contendersFor(w, b.peers(names...))
 }
 
-// ownAndRivals returns Leeward, and then the rivals.
+// own returns Leeward, and then the release, if there is one.
+func (b *Bench) own(w workload.Workload) []*contender { return contendersFor(w, b.leewards()) }
+
+// ownAndRivals returns Leeward, the release, and then the rivals.
 func (b *Bench) ownAndRivals(w workload.Workload, names ...string) []*contender {
-	own := &contender{label: "leeward", program: b.Leeward, workload: w}
-	return append([]*contender{own}, b.rivals(w, names...)...)
+	return append(b.own(w), b.rivals(w, names...)...)
+}
+
+func contendersFor(w workload.Workload, programs []*peer.Program) []*contender {
+	return util.Map(programs, func(p *peer.Program) *contender {
+		return &contender{label: p.Name, program: p, workload: w}
+	})
 }
 
 // method is a kind of load, such as load.Flood.
@@ -139,7 +150,7 @@ func (b *Bench) measureRound(ctx context.Context, c *contender, with method, lon
 		if err != nil {
 			return err
 		}
-		c.samples = append(c.samples, sample{tally, after - before})
+		c.samples = append(c.samples, sample{Tally: tally, cpu: after - before})
 		if problem := tally.Problem(); problem != "" {
 			return errors.New(problem)
 		}

@@ -95,7 +95,7 @@ func signingStatic(ctx context.Context, b *Bench) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	contenders := []*contender{{label: "leeward", program: b.Leeward, workload: own}, {label: "leeward, file", program: b.Leeward, workload: file}}
+	contenders := append(b.own(own), &contender{label: "leeward, file", program: b.Leeward, workload: file})
 	contenders = append(contenders, b.rivals(file, "nsd", "knot")...)
 	return b.compareCosts(ctx, contenders, load.Flood, nil)
 }
@@ -115,7 +115,7 @@ func signingSteered(ctx context.Context, b *Bench) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	contenders := []*contender{{label: "leeward", program: b.Leeward, workload: steered}, {label: static, program: b.Leeward, workload: plain}}
+	contenders := append(b.own(steered), &contender{label: static, program: b.Leeward, workload: plain})
 	return b.compareCosts(ctx, contenders, load.Flood, nil)
 }
 
@@ -160,12 +160,13 @@ func (k steeredBenchmark) run(ctx context.Context, b *Bench) (Result, error) {
 }
 
 const (
-	gdnsd  = "gdnsd"
-	knot   = "knot"
-	static = "leeward static"
+	gdnsd   = "gdnsd"
+	knot    = "knot"
+	release = "release"
+	static  = "leeward static"
 )
 
-// contenders returns Leeward with steering, Leeward without steering, and gdnsd with its geoip plugin.
+// contenders returns Leeward and the release with steering, Leeward without steering, and gdnsd with its geoip plugin.
 func (k steeredBenchmark) contenders(ctx context.Context, b *Bench, steer peer.Steer) ([]*contender, error) {
 	dir := b.newDir("zones")
 	n := b.size(names)
@@ -177,7 +178,7 @@ func (k steeredBenchmark) contenders(ctx context.Context, b *Bench, steer peer.S
 	if err != nil {
 		return nil, err
 	}
-	list := []*contender{{label: "leeward", program: b.Leeward, workload: w}, {label: static, program: b.Leeward, workload: plain}}
+	list := append(b.own(w), &contender{label: static, program: b.Leeward, workload: plain})
 	if k.subnets {
 		withSubnets := plain
 		withSubnets.Set = w.Set

@@ -10,11 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"leeward/cmd/leeward-bench/internal/baseline"
 	"leeward/cmd/leeward-bench/internal/figure"
 )
 
-// goBenchmark is a benchmark in a test file of this module. It measures the source in the current directory, not the
-// program that --leeward names.
+// goBenchmark is a benchmark in a test file of this module. It measures the source in the current directory and that
+// of the last release, not the programs that --leeward and --release name.
 type goBenchmark struct {
 	pkg, name string
 	library   func() error // work of miekg/dns to compare with, because times depend on the machine
@@ -25,43 +26,75 @@ type goBenchmark struct {
 const maxRunTime = 300 * time.Millisecond
 
 func (g goBenchmark) run(ctx context.Context, b *Bench) (Result, error) {
-	list, library, err := g.measure(ctx, b)
-	return g.result(list, library), err
+	rounds, err := g.measure(ctx, b)
+	return g.result(rounds), err
 }
 
-// measure returns the results of all sub-benchmarks, and the nanoseconds of the library in each round.
-func (g goBenchmark) measure(ctx context.Context, b *Bench) (list []*goResult, library []float64, err error) {
-	args := []string{"test", "-run", "^$", "-bench", "^" + g.name + "$", "-benchmem",
-		"-benchtime", min(b.Duration, maxRunTime).String(), g.pkg}
+// goRounds are the measurements of a Go benchmark.
+type goRounds struct {
+	own, released []*goResult // one for each sub-benchmark
+	library       []float64   // nanoseconds in each round
+}
 
-	var output strings.Builder
+func (g goBenchmark) measure(ctx context.Context, b *Bench) (rounds goRounds, err error) {
+	sources := b.sources(ctx)
+	var outputs [2]string
 	for range b.Rounds { // all sub-benchmarks take turns, so that a slow phase of the host affects all of them
-		out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput()
-		if err != nil {
-			return nil, nil, fmt.Errorf("go %s: %w: %s", strings.Join(args, " "), err, out)
+		for i, dir := range sources {
+			// With -trimpath, the next run reuses the release's packages, although it unpacks them elsewhere.
+			cmd := exec.CommandContext(ctx, "go", "test", "-C", dir, "-trimpath", "-vet=off", "-run", "^$",
+				"-bench", "^"+g.name+"$", "-benchmem", "-benchtime", min(b.Duration, maxRunTime).String(), g.pkg)
+			out, err := cmd.CombinedOutput()
+			if err != nil {
+				return rounds, fmt.Errorf("%s: %w: %s", cmd, err, out)
+			}
+			outputs[i] += string(out)
 		}
-		output.Write(out)
 
 		ns, err := nanosecondsOf(g.library)
 		if err != nil {
-			return nil, nil, fmt.Errorf("miekg/dns: %w", err)
+			return rounds, fmt.Errorf("miekg/dns: %w", err)
 		}
-		library = append(library, ns)
+		rounds.library = append(rounds.library, ns)
 	}
 
-	list, err = parseBenchmarks(output.String())
-	return list, library, err
+	if rounds.own, err = parseBenchmarks(outputs[0]); err != nil {
+		return rounds, err
+	}
+	rounds.released, err = parseBenchmarks(outputs[1])
+	return rounds, err
 }
 
-func (g goBenchmark) result(list []*goResult, library []float64) (r Result) {
-	r.Table.Heading = []string{"benchmark", "ns", "÷ miekg/dns", "allocations"}
-	for _, m := range list {
-		ratio := r.addFigure(m.part()+" ÷ miekg/dns", figure.Ratios(m.nanoseconds, library))
-		r.Table.Add(m.name, figure.Of(m.nanoseconds).Text(1), ratio, figure.Of(m.allocs).Text(0))
+// sources returns the current directory, and then that of the release's source, if there is one.
+func (b *Bench) sources(ctx context.Context) []string {
+	if b.Release == nil {
+		return []string{"."}
 	}
-	r.Table.Add("miekg/dns", figure.Of(library).Text(1))
 
-	if len(list) == 0 {
+	dir := b.newDir("source")
+	if err := baseline.Unpack(ctx, dir); err != nil {
+		b.logf("cannot get the source of the last release: %v", err)
+		return []string{"."}
+	}
+	return []string{".", dir}
+}
+
+func (g goBenchmark) result(rounds goRounds) (r Result) {
+	released := map[string][]float64{}
+	for _, m := range rounds.released {
+		released[m.name] = m.nanoseconds
+	}
+
+	r.Table.Heading = []string{"benchmark", "ns", "÷ miekg/dns", "÷ release", "allocations"}
+	for _, m := range rounds.own {
+		r.Table.Add(m.name, figure.Of(m.nanoseconds).Text(1),
+			r.addFigure(m.part()+" ÷ miekg/dns", figure.Ratios(m.nanoseconds, rounds.library)),
+			r.addFigure(m.part()+" ÷ release", figure.Ratios(m.nanoseconds, released[m.name])),
+			figure.Of(m.allocs).Text(0))
+	}
+	r.Table.Add("miekg/dns", figure.Of(rounds.library).Text(1))
+
+	if len(rounds.own) == 0 {
 		r.Notes = append(r.Notes, fmt.Sprintf("%s does not exist in %s.", g.name, g.pkg))
 	}
 	return r
@@ -70,9 +103,9 @@ func (g goBenchmark) result(list []*goResult, library []float64) (r Result) {
 // answers runs BenchmarkAnswer.
 func answers(ctx context.Context, b *Bench) (Result, error) {
 	g := goBenchmark{"leeward/dnsserver", "BenchmarkAnswer", libraryAnswer}
-	list, library, err := g.measure(ctx, b)
-	r := g.result(list, library)
-	r.compareAnswers(list)
+	rounds, err := g.measure(ctx, b)
+	r := g.result(rounds)
+	r.compareAnswers(rounds.own)
 	return r, err
 }
 

@@ -2,11 +2,15 @@ package benchmark
 
 import "testing"
 
-// Each sub-benchmark is compared with the library in the same round.
+// Each sub-benchmark is compared with the library and the release in the same round.
 func TestGoBenchmarkRatios(t *testing.T) {
 	list := []*goResult{{name: "Serve/anew", nanoseconds: []float64{50, 100}}}
-	r := goBenchmark{}.result(list, []float64{100, 200})
-	wantFigures(t, r, map[string]string{"anew ÷ miekg/dns": "0.50 (0.50..0.50)"})
+	released := []*goResult{
+		{name: "Serve/other", nanoseconds: []float64{1, 1}},
+		{name: "Serve/anew", nanoseconds: []float64{25, 50}},
+	}
+	r := goBenchmark{}.result(goRounds{list, released, []float64{100, 200}})
+	wantFigures(t, r, map[string]string{"anew ÷ miekg/dns": "0.50 (0.50..0.50)", "anew ÷ release": "2.00 (2.00..2.00)"})
 }
 
 // Policies are compared with the nearest colo in the same round. One allocation in one round counts.

@@ -43,35 +43,33 @@ func halfIdle(ctx context.Context, b *Bench) (Result, error) {
 
 // measureTail measures the latency of the slowest queries, even while Leeward reloads zones and changes verdicts.
 func measureTail(ctx context.Context, b *Bench) (Result, error) {
-	probed, err := listen()
-	if err != nil {
-		return Result{}, err
-	}
-	defer probed.close()
-	dir := b.newDir("zones")
 	n := b.size(100_000)
-	w, err := workload.Static(dir, n)
+	w, err := workload.Static(b.newDir("zones"), n)
 	if err != nil {
 		return Result{}, err
 	}
-	u, err := newDisturbance(dir+"-edited", n, probed)
-	if err != nil {
-		return Result{}, err
+
+	var disturbances []*disturbance
+	contenders := b.own(w)
+	for _, c := range contenders {
+		u, err := disturb(c, b.newDir("edited"), n)
+		if err != nil {
+			return Result{}, err
+		}
+		defer u.probed.close()
+		disturbances = append(disturbances, u)
 	}
-	disturbed := w
-	disturbed.Site.Zones = u.dir
-	disturbed.Site.Steer = &peer.Steer{Colos: workload.Colos(), Port: probed.port,
-		Check: ", interval: 100ms, timeout: 50ms, fall: 1, rise: 1"}
-	contenders := []*contender{
-		{label: "leeward, zone edited and verdicts flapping", program: b.Leeward, workload: disturbed, background: u.run},
-		{label: "leeward", program: b.Leeward, workload: w},
-	}
+
+	contenders[0].label = "leeward, zone edited and verdicts flapping"
+	contenders = append(contenders, &contender{label: "leeward", program: b.Leeward, workload: w})
 	contenders = append(contenders, b.rivals(w, gdnsd, "nsd")...)
 	if err := b.contest(ctx, contenders, fixedRate(30_000), nil); err != nil {
 		return Result{}, err
 	}
-	if u.err != nil {
-		return Result{}, u.err
+	for _, u := range disturbances {
+		if u.err != nil {
+			return Result{}, u.err
+		}
 	}
 
 	var r Result
@@ -84,15 +82,17 @@ func measureTail(ctx context.Context, b *Bench) (Result, error) {
 	}
 
 	r.addProblems(contenders)
-	r.Notes = append(r.Notes, fmt.Sprintf("Meanwhile a zone of %d names was edited %d times, each edit after the "+
-		"previous one was served, and all colos went down or up %d times.", n, u.edits, u.flaps))
+	for i, u := range disturbances {
+		r.Notes = append(r.Notes, fmt.Sprintf("Meanwhile, for %s, a zone of %d names was edited %d times, each edit "+
+			"after the previous one was served, and all colos went down or up %d times.",
+			contenders[i].program.Name, n, u.edits, u.flaps))
+	}
 	return r, nil
 }
 
 // disturbance makes changes during a measurement. It edits a zone as soon as the previous edit is served, and repeatedly takes all
 // colos down and up.
 type disturbance struct {
-	dir    string
 	zone   *workload.Editable
 	probed *checkTargets
 
@@ -100,9 +100,23 @@ type disturbance struct {
 	err          error // why the changes stopped early
 }
 
-func newDisturbance(dir string, names int, probed *checkTargets) (*disturbance, error) {
+// disturb gives a contender its own zone and colos, which change while it is measured. The caller closes probed.
+func disturb(c *contender, dir string, names int) (*disturbance, error) {
 	zone, err := workload.NewEditable(dir, names, workload.Colos())
-	return &disturbance{dir: dir, zone: zone, probed: probed}, err
+	if err != nil {
+		return nil, err
+	}
+	probed, err := listen()
+	if err != nil {
+		return nil, err
+	}
+
+	u := &disturbance{zone: zone, probed: probed}
+	c.background = u.run
+	c.workload.Site.Zones = dir
+	c.workload.Site.Steer = &peer.Steer{Colos: workload.Colos(), Port: probed.port,
+		Check: ", interval: 100ms, timeout: 50ms, fall: 1, rise: 1"}
+	return u, nil
 }
 
 // run makes changes until the context ends. It leaves the colos up, and returns when the last edit is served.

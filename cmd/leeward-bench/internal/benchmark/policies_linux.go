@@ -3,6 +3,7 @@ package benchmark
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"leeward/cmd/leeward-bench/internal/figure"
@@ -51,11 +52,12 @@ func (p policyCase) gdnsdConfiguration() string {
 		p.plugin, strings.Join(entries, ", "))
 }
 
-// contenders returns Leeward with the policy, and then gdnsd, if it has a plugin for that and is installed.
+// contenders returns Leeward and the release with the policy, and then gdnsd, if it is installed and has such a plugin.
 func (p policyCase) contenders(b *Bench, steer peer.Steer) ([]*contender, error) {
 	w, err := workload.Steered(b.newDir("zones"), b.size(names), steer,
 		workload.Steering{Subnets: true, Policy: p.policy, Answers: p.answers})
-	own := []*contender{{label: p.label, program: b.Leeward, workload: w}}
+	own := b.own(w)
+	own[0].label = p.label
 	if err != nil || p.plugin == "" {
 		return own, err
 	}
@@ -73,40 +75,36 @@ func policies(ctx context.Context, b *Bench) (Result, error) {
 	}
 	defer probed.close()
 
-	var contenders []*contender
+	var groups [][]*contender
 	for _, p := range policyCases() {
 		some, err := p.contenders(b, steer)
 		if err != nil {
 			return Result{}, err
 		}
-		contenders = append(contenders, some...)
+		groups = append(groups, some)
 	}
 
-	if err := b.contest(ctx, contenders, load.Flood, nil); err != nil {
+	if err := b.contest(ctx, slices.Concat(groups...), load.Flood, nil); err != nil {
 		return Result{}, err
 	}
-	return comparePolicies(contenders), nil
+	return comparePolicies(groups), nil
 }
 
-// comparePolicies compares every policy with the first, and with gdnsd if that follows it in the list.
-func comparePolicies(contenders []*contender) (r Result) {
-	r.Table.Heading = []string{"policy", "CPU µs/query", "÷ nearest", "÷ gdnsd", "queries/s", "octets", "lost"}
-	for i, c := range contenders {
-		if c.label == gdnsd {
-			continue
+// comparePolicies compares every policy with the first, and with its rivals. Each group is a policy and its rivals.
+func comparePolicies(groups [][]*contender) (r Result) {
+	r.Table.Heading = []string{"policy", "CPU µs/query", "÷ nearest", "÷ gdnsd", "÷ release", "queries/s", "octets",
+		"lost"}
+	for _, group := range groups {
+		c := group[0]
+		toNearest := r.addRatio(c.label, c, groups[0][0], cpu)
+		toRival := map[string]string{}
+		for _, rival := range group[1:] {
+			toRival[rival.label] = r.addRatio(c.label, c, rival, cpu)
 		}
 
-		var toNearest, toGdnsd string
-		if i > 0 {
-			toNearest = r.addRatio(c.label, c, contenders[0], cpu)
-		}
-		if i+1 < len(contenders) && contenders[i+1].label == gdnsd {
-			toGdnsd = r.addRatio(c.label, c, contenders[i+1], cpu)
-		}
-		r.Table.Add(c.label, figure.Of(c.values(cpu)).Text(2), toNearest, toGdnsd,
+		r.Table.Add(c.label, figure.Of(c.values(cpu)).Text(2), toNearest, toRival[gdnsd], toRival[release],
 			c.median("%.0f", perSecond), c.median("%.0f", octets), c.lostQueries())
+		r.addProblems(group)
 	}
-
-	r.addProblems(contenders)
 	return r
 }

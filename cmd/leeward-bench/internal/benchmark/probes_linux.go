@@ -46,7 +46,7 @@ func probes(ctx context.Context, b *Bench) (Result, error) {
 	}
 
 	var servers []*probingServer
-	for i, program := range append([]*peer.Program{b.Leeward}, b.peers(gdnsd)...) {
+	for i, program := range append(b.leewards(), b.peers(gdnsd)...) {
 		w, err := wire.New(i)
 		if err != nil {
 			return r, err

@@ -68,11 +68,10 @@ func kernelCases() []kernelCase {
 	}
 }
 
-// contenders returns Leeward in the kernel, Leeward over sockets, and the peers.
+// contenders returns Leeward and the release in the kernel, Leeward over sockets, and the peers.
 func (k kernelCase) contenders(b *Bench) ([]*contender, error) {
 	ours := func(w workload.Workload) []*contender {
-		return []*contender{{label: "leeward", program: b.Leeward, workload: w},
-			{label: "leeward over sockets", program: b.Leeward, workload: w}}
+		return append(b.own(w), &contender{label: "leeward over sockets", program: b.Leeward, workload: w})
 	}
 	if k.static {
 		w, err := workload.Static(b.newDir("zones"), hotNames)
@@ -96,7 +95,8 @@ func (k kernelCase) contenders(b *Bench) ([]*contender, error) {
 	return append(ours(w), b.rivals(theirs, gdnsd)...), err
 }
 
-// measureOverWires adds the results of some servers to the table. The first one answers in the kernel.
+// measureOverWires adds the results of some servers to the table. Those of Bench.own come first, and answer
+// in the kernel.
 func (b *Bench) measureOverWires(ctx context.Context, k kernelCase, contenders []*contender, r *Result) error {
 	probed := checkTargets{port: checkPort}
 	defer func() {
@@ -115,8 +115,10 @@ func (b *Bench) measureOverWires(ctx context.Context, k kernelCase, contenders [
 			return err
 		}
 	}
-	if err := b.learn(ctx, contenders[0]); err != nil {
-		return err
+	for _, c := range contenders[:len(b.leewards())] {
+		if err := b.learn(ctx, c); err != nil {
+			return err
+		}
 	}
 
 	for _, rate := range k.rates {
@@ -145,19 +147,19 @@ func (b *Bench) measureOverWires(ctx context.Context, k kernelCase, contenders [
 	return ctx.Err()
 }
 
-// connect starts a server at the end of a new wire. Server 0 answers in the kernel.
+// connect starts a server at the end of a new wire. The first ones answer in the kernel.
 func (b *Bench) connect(ctx context.Context, c *contender, number int, probed *checkTargets) (err error) {
 	if c.wire, err = wire.New(number); err != nil {
 		return err
 	}
-	if number == 0 {
+	if number < len(b.leewards()) {
 		c.workload.Site.Kernel = c.wire.Device
 	} else if err := c.wire.PassThrough(); err != nil {
 		return err
 	}
 
 	steer := c.workload.Site.Steer
-	ramps := steer != nil && steer.Ramp > 0 && c.program == b.Leeward
+	ramps := steer != nil && steer.Ramp > 0 && b.isLeeward(c.program)
 	addrs := coloAddresses()
 	if ramps {
 		addrs = addrs[1:] // the first colo is down

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -83,7 +81,7 @@ func (b *Bench) startAll(ctx context.Context, w workload.Workload, repeated ...s
 	starters := b.ownAndRivals(w, peer.Names()...)
 	ours := starters[0]
 	for _, s := range starters[1:] {
-		s.firstRoundOnly = !slices.Contains(repeated, s.label)
+		s.firstRoundOnly = !b.isLeeward(s.program) && !slices.Contains(repeated, s.label)
 	}
 	if err := b.measureStarts(ctx, starters); err != nil {
 		return r, err
@@ -124,14 +122,24 @@ func database(ctx context.Context, b *Bench) (Result, error) {
 	}
 	r.addProblems(starters)
 
-	with, without, last := starters[0], starters[1], starters[len(starters)-1]
-	seconds, mib := differences(with.seconds, without.seconds), differences(with.mib, without.mib)
-	r.Table.Add("leeward: what the database adds", figure.Of(seconds).Text(2), figure.Of(mib).Text(0))
+	seconds, mib := r.addCostOfDatabase(starters[0], starters[1])
 	r.addFigure("additional MiB", figure.Of(mib))
-	if last.program.Name == gdnsd {
+	if b.Release != nil {
+		releasedSeconds, releasedMiB := r.addCostOfDatabase(starters[2], starters[3])
+		r.addFigure("additional time ÷ release", figure.Ratios(seconds, releasedSeconds))
+		r.addFigure("additional MiB above release", figure.Of(differences(mib, releasedMiB)))
+	}
+	if last := starters[len(starters)-1]; last.program.Name == gdnsd {
 		r.addFigure("additional time ÷ start of gdnsd", figure.Ratios(seconds, last.seconds))
 	}
 	return r, nil
+}
+
+// addCostOfDatabase adds a line with the differences between two starts of a program, and returns them.
+func (r *Result) addCostOfDatabase(with, without *contender) (seconds, mib []float64) {
+	seconds, mib = differences(with.seconds, without.seconds), differences(with.mib, without.mib)
+	r.Table.Add(with.program.Name+": what the database adds", figure.Of(seconds).Text(2), figure.Of(mib).Text(0))
+	return seconds, mib
 }
 
 func databaseStarters(b *Bench, dir string, steer peer.Steer) ([]*contender, error) {
@@ -146,9 +154,14 @@ func databaseStarters(b *Bench, dir string, steer peer.Steer) ([]*contender, err
 	without.Site.Steer = &none
 	plain := w
 	plain.Site.Steer = nil
-	list := []*contender{{label: "leeward with database", program: b.Leeward, workload: w},
-		{label: "leeward without database", program: b.Leeward, workload: without},
-		{label: "leeward without colos", program: b.Leeward, workload: plain}}
+
+	var list []*contender
+	for _, p := range b.leewards() {
+		list = append(list,
+			&contender{label: p.Name + " with database", program: p, workload: w},
+			&contender{label: p.Name + " without database", program: p, workload: without})
+	}
+	list = append(list, &contender{label: "leeward without colos", program: b.Leeward, workload: plain})
 	for _, p := range b.peers(gdnsd) {
 		theirs, err := w.ForGdnsd(few, "geoip")
 		if err != nil {
@@ -175,7 +188,7 @@ func editLargeZone(ctx context.Context, b *Bench) (Result, error) {
 	defer func() { b.stop(contenders) }()
 
 	files := map[*contender]*workload.Editable{}
-	for _, program := range append([]*peer.Program{b.Leeward}, b.peers(knot)...) {
+	for _, program := range append(b.leewards(), b.peers(knot)...) {
 		c, file, err := b.serveEditable(ctx, program)
 		if c != nil {
 			contenders, files[c] = append(contenders, c), file
@@ -212,10 +225,7 @@ func (b *Bench) serveEditable(ctx context.Context, program *peer.Program) (*cont
 		return nil, nil, err
 	}
 
-	if program == b.Leeward {
-		program = peer.LeewardWithState(program.Path, fmt.Sprintf("{directory: %q}", zones))
-	}
-
+	program = b.withState(program, zones)
 	c, site := &contender{label: program.Name}, peer.Site{Zones: zones, Origins: []string{file.Origin()}}
 	if c.server, err = peer.Start(program, site, peer.Place{Dir: b.newDir(program.Name)}); err != nil {
 		return nil, nil, err
@@ -271,7 +281,7 @@ func growth(ctx context.Context, b *Bench) (Result, error) {
 	for _, zones := range []int{100, 1000, most} {
 		b.logf("  %d zones", b.size(zones))
 		var err error
-		if costs, err = b.grow(ctx, b.size(zones)); err != nil {
+		if costs, err = b.grow(ctx, b.Leeward.Path, b.size(zones)); err != nil {
 			return Result{}, err
 		}
 		cells := []string{fmt.Sprint(b.size(zones))}
@@ -286,13 +296,22 @@ func growth(ctx context.Context, b *Bench) (Result, error) {
 	}
 
 	r := Result{Table: t, Notes: []string{"Processor time of the program that does the work, measured once."}}
+	check, secondary := costs[0].Seconds(), costs[2].Seconds()
+	if b.Release != nil {
+		released, err := b.grow(ctx, b.Release.Path, b.size(most))
+		if err != nil {
+			return r, fmt.Errorf("release: %w", err)
+		}
+		r.addFigure("check ÷ release", figure.Of([]float64{check / released[0].Seconds()}))
+		r.addFigure("secondary ÷ release", figure.Of([]float64{secondary / released[2].Seconds()}))
+	}
+
 	for _, nsd := range b.peers("nsd") {
 		start, err := b.costOfStart(ctx, nsd, b.size(most))
 		if err != nil {
 			return r, err
 		}
 
-		check, secondary := costs[0].Seconds(), costs[2].Seconds()
 		r.addFigure("check ÷ start of nsd", figure.Of([]float64{check / start}))
 		r.addFigure("secondary ÷ start of nsd", figure.Of([]float64{secondary / start}))
 		r.Notes = append(r.Notes, fmt.Sprintf("NSD starts with %d zones in %.2f s.", b.size(most), start))
@@ -321,7 +340,7 @@ func (b *Bench) costOfStart(ctx context.Context, p *peer.Program, zones int) (fl
 }
 
 // grow measures all operations with this number of zones, in the order of the table's columns.
-func (b *Bench) grow(ctx context.Context, zones int) (costs []time.Duration, err error) {
+func (b *Bench) grow(ctx context.Context, program string, zones int) (costs []time.Duration, err error) {
 	dir := b.newDir("growth")
 	w, err := workload.ManyZones(filepath.Join(dir, "zones"), zones)
 	if err != nil {
@@ -331,14 +350,16 @@ func (b *Bench) grow(ctx context.Context, zones int) (costs []time.Duration, err
 	for _, origin := range w.Site.Origins {
 		w.Ready = append(w.Ready, peer.Question{Name: origin, Qtype: dns.TypeSOA})
 	}
-	primary, at := peer.LeewardWithState(b.Leeward.Path, fmt.Sprintf("{directory: %q, catalog: catalog.test, transfer: [{prefixes: [127.0.0.0/8]}]}", w.Site.Zones)), filepath.Join(dir, "primary")
+	primary := peer.LeewardWithState(program,
+		fmt.Sprintf("{directory: %q, catalog: catalog.test, transfer: [{prefixes: [127.0.0.0/8]}]}", w.Site.Zones))
+	at := filepath.Join(dir, "primary")
 	started, of, err := b.costOfAnswers(ctx, primary, w, at)
 	if err != nil {
 		return nil, err
 	}
 	defer of.Stop()
 	leeward := func(args ...string) (*exec.Cmd, error) {
-		cmd := exec.CommandContext(ctx, b.Leeward.Path, append(args, "--config", filepath.Join(at, "leeward.yaml"))...)
+		cmd := exec.CommandContext(ctx, program, append(args, "--config", filepath.Join(at, "leeward.yaml"))...)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("leeward %s: %w: %.200s", args[0], err, out)
 		}
@@ -348,7 +369,8 @@ func (b *Bench) grow(ctx context.Context, zones int) (costs []time.Duration, err
 	if err != nil {
 		return nil, err
 	}
-	secondary := peer.LeewardWithState(b.Leeward.Path, fmt.Sprintf("{secondary: [{origin: catalog.test, primaries: [%q], catalog: true}]}", of.Addr))
+	secondary := peer.LeewardWithState(program,
+		fmt.Sprintf("{secondary: [{origin: catalog.test, primaries: [%q], catalog: true}]}", of.Addr))
 	fetched, second, err := b.costOfAnswers(ctx, secondary, w, filepath.Join(dir, "secondary"))
 	if err != nil {
 		return nil, err
@@ -359,7 +381,7 @@ func (b *Bench) grow(ctx context.Context, zones int) (costs []time.Duration, err
 	costs = []time.Duration{check.ProcessState.UserTime() + check.ProcessState.SystemTime(), started, fetched}
 	for _, do := range []func() error{
 		func() error { _, err := leeward("status", "--json"); return err },
-		func() error { return scrapeMetrics(ctx, filepath.Join(at, "admin.sock")) },
+		func() error { _, err := peer.Get(ctx, filepath.Join(at, "admin.sock"), "/metrics"); return err },
 		func() error { _, err := leeward("reload"); return err },
 		func() error { return editZone(ctx, of, w.Site.Zones, w.Site.Origins[0]) },
 	} {
@@ -415,24 +437,4 @@ func editZone(ctx context.Context, server *peer.Server, dir, origin string) erro
 		time.Sleep(10 * time.Millisecond)
 	}
 	return ctx.Err()
-}
-
-// scrapeMetrics requests the metrics from an admin socket.
-func scrapeMetrics(ctx context.Context, socket string) error {
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
-	}}}
-	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://leeward/metrics", nil)
-	if err != nil {
-		return err
-	}
-	answer, err := client.Do(ask)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("metrics: %s", answer.Status)
-	}
-	return nil
 }

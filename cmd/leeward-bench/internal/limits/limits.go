@@ -1,93 +1,93 @@
-// Package limits has the goal and the limit of each figure that the benchmarks measure.
+// Package limits has goals and limits for the figures that the benchmarks measure.
 //
-// A goal is what Leeward wants to reach. A missed goal is only reported. A limit is what a release has reached, plus
-// the noise of the measurement. A figure above its limit means that Leeward has become slower or larger.
+// A goal is what Leeward wants to reach, mostly beside another server. A missed goal is only reported. A limit compares
+// Leeward with its last release in the same run. A figure above its limit means that it has become slower or larger.
 package limits
 
 import (
 	"fmt"
+	"slices"
 
 	"leeward/cmd/leeward-bench/internal/figure"
 	"leeward/cmd/leeward-bench/internal/table"
+	"leeward/internal/util"
 )
 
-// Target is the goal and the limit of a figure. Lower figures are better.
+// Target is a goal or a limit. Lower figures are better.
 type Target struct {
 	Benchmark string
 	Figure    string
-	Goal      float64
-	Released  float64 // the figure of the release that Baseline names
-	Noise     float64 // by how much the figure of the same program may be higher in another run
+	Most      float64 // the highest median that passes
 }
 
-// Limit returns the highest figure that passes.
-func (t Target) Limit() float64 { return t.Released + t.Noise }
+// Targets are goals and limits.
+type Targets struct{ Goals, Limits []Target }
 
-// Check is a target with its measurement.
-type Check struct {
+// check is a target with its measurement.
+type check struct {
 	Target
-	Measured figure.Spread // zero value: there is none, for example because the peer is not installed
+	measured figure.Spread // zero value: there is none, for example because the peer is not installed
 }
 
-func (c Check) isMeasured() bool { return c.Measured.N > 0 }
+func (c check) isMissing() bool { return c.measured.N == 0 }
+func (c check) passes() bool    { return !c.isMissing() && c.measured.Median <= c.Most }
+func (c check) fails() bool     { return !c.isMissing() && !c.passes() }
 
-// IsMissing reports whether the benchmark gave no such figure.
-func (c Check) IsMissing() bool { return !c.isMeasured() }
-
-func (c Check) missesGoal() bool { return c.isMeasured() && c.Measured.Median > c.Goal }
-
-// ExceedsLimit reports whether the median of the rounds is above the limit.
-func (c Check) ExceedsLimit() bool { return c.isMeasured() && c.Measured.Median > c.Limit() }
-
-// Checks is a list of checks.
-type Checks []Check
+// Checks are targets with their measurements.
+type Checks struct{ goals, limits []check }
 
 // Compare returns a check for each target of a benchmark. figures has the measurements by name.
-func Compare(targets []Target, benchmark string, figures map[string]figure.Spread) (checks Checks) {
-	for _, t := range targets {
-		if t.Benchmark == benchmark {
-			checks = append(checks, Check{t, figures[t.Figure]})
-		}
+func (t Targets) Compare(benchmark string, figures map[string]figure.Spread) Checks {
+	checks := func(all []Target) []check {
+		own := util.Filter(all, func(t Target) bool { return t.Benchmark == benchmark })
+		return util.Map(own, func(t Target) check { return check{t, figures[t.Figure]} })
 	}
-	return checks
+	return Checks{checks(t.Goals), checks(t.Limits)}
 }
 
-// Table shows each figure with its goal and its limit.
-func (checks Checks) Table() table.Table {
+// Add adds the checks of another benchmark.
+func (c *Checks) Add(more Checks) {
+	c.goals = append(c.goals, more.goals...)
+	c.limits = append(c.limits, more.limits...)
+}
+
+// ExceedsLimit reports whether any figure is above its limit.
+func (c *Checks) ExceedsLimit() bool { return slices.ContainsFunc(c.limits, check.fails) }
+
+// LacksFigure reports whether any limit could not be checked.
+func (c *Checks) LacksFigure() bool { return slices.ContainsFunc(c.limits, check.isMissing) }
+
+// Table shows each figure with its goal or its limit.
+func (c *Checks) Table() table.Table {
 	t := table.Table{Heading: []string{"figure", "measured", "goal", "goal met", "limit", "limit kept"}}
-	for _, c := range checks {
-		met, kept := "yes", "yes"
-		if c.missesGoal() {
-			met = "no"
-		}
-		if c.ExceedsLimit() {
-			kept = "**no**"
-		}
-		if !c.isMeasured() {
-			met, kept = "not checked", "not checked"
-		}
-		t.Add(c.Figure, c.Measured.Text(2), fmt.Sprintf("%.2f", c.Goal), met, fmt.Sprintf("%.2f", c.Limit()), kept)
+	for _, goal := range c.goals {
+		t.Add(goal.Figure, goal.measured.Text(2), fmt.Sprintf("%.2f", goal.Most), goal.outcome("no"))
+	}
+	for _, limit := range c.limits {
+		t.Add(limit.Figure, limit.measured.Text(2), "", "", fmt.Sprintf("%.2f", limit.Most), limit.outcome("**no**"))
 	}
 	return t
 }
 
+func (c check) outcome(failed string) string {
+	switch {
+	case c.isMissing():
+		return "not checked"
+	case c.fails():
+		return failed
+	}
+	return "yes"
+}
+
 // Summary returns a line for each limit that is exceeded, and a last line with the totals.
-func (checks Checks) Summary() (lines []string) {
-	measured, missed := 0, 0
-	for _, c := range checks {
-		if c.isMeasured() {
-			measured++
-		}
-		if c.missesGoal() {
-			missed++
-		}
-		if c.ExceedsLimit() {
-			lines = append(lines, fmt.Sprintf("Worse than %s: %s, %s is %.2f, and the limit is %.2f.",
-				Baseline, c.Benchmark, c.Figure, c.Measured.Median, c.Limit()))
-		}
+func (c *Checks) Summary() (lines []string) {
+	exceeded := util.Filter(c.limits, check.fails)
+	for _, limit := range exceeded {
+		lines = append(lines, fmt.Sprintf("Worse than the release: %s, %s is %.2f, and the limit is %.2f.",
+			limit.Benchmark, limit.Figure, limit.measured.Median, limit.Most))
 	}
 
-	exceeded := len(lines)
 	return append(lines, fmt.Sprintf("Limits: %d kept, %d exceeded, %d not checked. Goals: %d met, %d missed.",
-		measured-exceeded, exceeded, len(checks)-measured, measured-missed, missed))
+		util.Count(c.limits, check.passes), len(exceeded), util.Count(c.limits, check.isMissing),
+		util.Count(c.goals, check.passes), util.Count(c.goals, check.fails)))
 }

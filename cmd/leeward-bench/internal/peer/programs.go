@@ -190,6 +190,13 @@ func Leeward(path string) *Program {
 	return &Program{Name: "leeward", Path: path, VersionArgs: []string{"version"}, Configure: leeward}
 }
 
+// Release is like Leeward, for the program of the release to compare with.
+func Release(path string) *Program {
+	p := Leeward(path)
+	p.Name = "release"
+	return p
+}
+
 func leeward(s *Site) ([]string, error) {
 	steer := ""
 	if s.Steer != nil {

@@ -41,6 +41,7 @@ type Place struct {
 	Dir  string     // a new directory
 	CPUs []int      // processors that it may use; empty: all
 	Wire *wire.Wire // to its clients; nil: loopback
+	Addr netip.Addr // at the wire; zero value: wire.Server
 	Port uint16     // at the wire; 0: 53
 }
 
@@ -196,7 +197,7 @@ func (s *Server) Serial(origin string) (uint32, error) {
 // freeAddr returns an address whose port is free for UDP and TCP.
 func (p *Place) freeAddr() (netip.AddrPort, error) {
 	if p.Wire != nil {
-		return netip.AddrPortFrom(wire.Server, cmp.Or(p.Port, 53)), nil
+		return netip.AddrPortFrom(cmp.Or(p.Addr, wire.Server), cmp.Or(p.Port, 53)), nil
 	}
 	port, err := nameserver.FreePort()
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port), err

@@ -79,6 +79,9 @@ func New(number int) (w *Wire, err error) {
 	return w, nil
 }
 
+// Within returns the loopback of a namespace as a wire. It has no cards, and must not be closed.
+func Within(host *netns.Namespace) *Wire { return &Wire{server: host, clients: host} }
+
 // Close removes the wire.
 func (w *Wire) Close() error {
 	errs := util.Map(w.programs, io.Closer.Close)
