@@ -152,7 +152,7 @@ func TestCalmAndFailover(t *testing.T) {
 		t.Skip("needs root: ", err)
 	}
 	ctx, dir := t.Context(), t.TempDir()
-	opts := colos.Options{Program: peer.Leeward(build(t)), Dir: dir, Database: filepath.Join(dir, "city.mmdb")}
+	opts := colos.Options{Program: peer.Leeward(build(t)), Dir: dir, Database: dir + "/city.mmdb", Nearby: true}
 	if err := workload.Database(opts.Database, 10); err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"leeward/cmd/internal/netns"
@@ -16,9 +17,10 @@ import (
 )
 
 // inClusters is a benchmark in which Leeward and the release each have a cluster of six colos, at the same time.
+// Each round has new clusters, because nodes remember earlier faults.
 type inClusters struct {
 	quickReturn bool
-	measure     func(b *Bench, ctx context.Context, cluster *colos.Cluster) ([]sample, error)
+	measure     func(b *Bench, ctx context.Context, cluster *colos.Cluster, round int) (sample, error)
 	compare     func(contenders []*contender) Result
 }
 
@@ -30,16 +32,31 @@ func (k inClusters) run(ctx context.Context, b *Bench) (r Result, err error) {
 	if _, err := netns.RemoveDead(); err != nil {
 		return r, err
 	}
-	database, err := b.database(1000) // with the built-in map, so many nodes take long to start
-	if err != nil {
-		return r, err
+
+	contenders := b.own(workload.Workload{})
+	for round := 0; round < b.Rounds && len(problems(contenders)) == 0; round++ {
+		b.logf("  round %d of %d", round+1, b.Rounds)
+		if err := k.runRound(ctx, b, contenders, round); err != nil {
+			return r, err
+		}
 	}
 
+	r = k.compare(contenders)
+	r.addProblems(contenders)
+	return r, nil
+}
+
+func (k inClusters) runRound(ctx context.Context, b *Bench, contenders []*contender, round int) error {
+	database, err := b.database(1000) // with the built-in map, twelve nodes take long to start
+	if err != nil {
+		return err
+	}
 	dir := b.newDir("colos")
-	contenders := b.own(workload.Workload{})
+
+	var calm atomic.Int32
 	var starting sync.WaitGroup
 	starting.Add(len(contenders))
-	err = util.InParallel(contenders, func(c *contender) error {
+	return util.InParallel(contenders, func(c *contender) error {
 		started := sync.OnceFunc(starting.Done)
 		defer started()
 
@@ -49,41 +66,40 @@ func (k inClusters) run(ctx context.Context, b *Bench) (r Result, err error) {
 			Database:    database,
 			QuickReturn: k.quickReturn,
 		}
-		return colos.With(ctx, opts, func(cluster *colos.Cluster) (err error) {
+		return colos.With(ctx, opts, func(cluster *colos.Cluster) error {
+			if err := cluster.AwaitCalm(ctx); err != nil {
+				c.problem = "the cluster does not become calm: " + err.Error()
+				return ctx.Err()
+			}
+
+			calm.Add(1)
 			started()
 			starting.Wait() // so that a slow phase of the host affects all clusters
-			if c.samples, err = k.measure(b, ctx, cluster); err != nil {
+			if int(calm.Load()) < len(contenders) {
+				return ctx.Err()
+			}
+
+			s, err := k.measure(b, ctx, cluster, round)
+			if err != nil {
 				c.problem = err.Error()
 			}
+			c.samples = append(c.samples, s)
 			return ctx.Err()
 		})
 	})
-	if err != nil {
-		return r, err
-	}
-
-	r = k.compare(contenders)
-	r.addProblems(contenders)
-	return r, nil
 }
 
-// measureCalm returns what the average node has used in each round.
-func (b *Bench) measureCalm(ctx context.Context, cluster *colos.Cluster) (samples []sample, err error) {
-	if err := cluster.AwaitCalm(ctx); err != nil {
-		return nil, fmt.Errorf("the cluster does not become calm: %w", err)
-	}
+// measureCalm returns the processor time of the average node, and the traffic of all.
+func (b *Bench) measureCalm(ctx context.Context, cluster *colos.Cluster, _ int) (sample, error) {
 	if err := util.Sleep(ctx, b.afterStart()); err != nil {
-		return nil, err
+		return sample{}, err
 	}
 
-	for range b.Rounds {
-		u, err := cluster.MeasureCalm(ctx, b.Duration)
-		if err != nil {
-			return nil, fmt.Errorf("the cluster was not calm: %w", err)
-		}
-		samples = append(samples, sample{Tally: load.Tally{Took: u.Took}, cpu: u.CPU / colos.Nodes, traffic: u.Traffic})
+	u, err := cluster.MeasureCalm(ctx, b.Duration)
+	if err != nil {
+		return sample{}, fmt.Errorf("the cluster was not calm: %w", err)
 	}
-	return samples, nil
+	return sample{Tally: load.Tally{Took: u.Took}, cpu: u.CPU / colos.Nodes, traffic: u.Traffic}, nil
 }
 
 // dailyMB converts the octets of a cluster to what one node sends and receives in a day. Each packet has two ends.
@@ -109,27 +125,24 @@ func compareCalm(contenders []*contender) (r Result) {
 	return r
 }
 
-// measureFailovers returns a sample for each round, with the time of each fault.
-func (b *Bench) measureFailovers(ctx context.Context, cluster *colos.Cluster) ([]sample, error) {
-	samples := make([]sample, b.Rounds)
+// measureFailovers causes one fault after the other.
+func (b *Bench) measureFailovers(ctx context.Context, cluster *colos.Cluster, round int) (s sample, err error) {
 	for _, fault := range colos.Faults() {
-		for round := range samples {
-			if err := cluster.AwaitWhole(ctx); err != nil {
-				return nil, fmt.Errorf("the cluster is not whole: %w", err)
-			}
-			// A recovery ends with a probe. The fault must begin at any time between two probes.
-			if err := util.Sleep(ctx, b.Duration+rand.N(time.Second)); err != nil {
-				return nil, err
-			}
-
-			took, err := fault.Failover(cluster, ctx, round)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", fault.Name, err)
-			}
-			samples[round].failovers = append(samples[round].failovers, took)
+		if err := cluster.AwaitWhole(ctx); err != nil {
+			return s, fmt.Errorf("the cluster does not recover: %w", err)
 		}
+		// A recovery ends with a probe. The fault must begin at any time between two probes.
+		if err := util.Sleep(ctx, b.Duration+rand.N(time.Second)); err != nil {
+			return s, err
+		}
+
+		took, err := fault.Failover(cluster, ctx, round)
+		if err != nil {
+			return s, fmt.Errorf("%s: %w", fault.Name, err)
+		}
+		s.failovers = append(s.failovers, took)
 	}
-	return samples, nil
+	return s, nil
 }
 
 func compareFailovers(contenders []*contender) (r Result) {

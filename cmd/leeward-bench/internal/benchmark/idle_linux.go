@@ -70,14 +70,23 @@ func idleRound(ctx context.Context, server *peer.Server, d time.Duration) (s sam
 	began := time.Now()
 	cpuBefore, err1 := server.CPU()
 	before, err2 := server.Wakeups()
-	if err := cmp.Or(err1, err2, util.Sleep(ctx, d)); err != nil {
+	if err := cmp.Or(err1, err2); err != nil {
 		return s, err
 	}
 
-	s.Took = time.Since(began)
-	cpuAfter, err1 := server.CPU()
-	after, err2 := server.Wakeups()
+	for ; s.Took < d; s.Took = time.Since(began) {
+		if err := util.Sleep(ctx, 100*time.Millisecond); err != nil {
+			return s, err
+		}
+		now, err := server.Wakeups()
+		if err != nil {
+			return s, err
+		}
+		s.wakeups += now.Since(before)
+		before = now
+	}
+
+	cpuAfter, err := server.CPU()
 	s.cpu = cpuAfter - cpuBefore
-	s.wakeups, err = after.Since(before)
-	return s, cmp.Or(err1, err2, err)
+	return s, err
 }

@@ -24,6 +24,7 @@ type Options struct {
 	Program     *peer.Program // a Leeward; clusters that run at the same time need programs with different names
 	Dir         string        // a new directory
 	Database    string        // path of a city database
+	Nearby      bool          // packets have no delay, which leaves a busy machine more time for each probe
 	QuickReturn bool          // clients return to a colo without a hold and a ramp
 }
 
@@ -53,7 +54,7 @@ func With(ctx context.Context, opts Options, use func(*Cluster) error) (err erro
 	// The nodes need the network until they have stopped.
 	carrying, stopCarrying := context.WithCancel(context.WithoutCancel(ctx))
 	carried := make(chan error)
-	go func() { carried <- c.internet.Run(carrying, roundTrip) }()
+	go func() { carried <- c.internet.Run(carrying, opts.roundTrip) }()
 
 	err = c.start(ctx, opts)
 	if err == nil {

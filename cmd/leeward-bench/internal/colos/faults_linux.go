@@ -20,7 +20,7 @@ type Fault struct {
 	Failover func(c *Cluster, ctx context.Context, round int) (time.Duration, error)
 }
 
-// Faults returns all kinds of failures.
+// Faults returns all kinds of failures. A cluster can need over a minute to recover from the last one.
 func Faults() []Fault {
 	return []Fault{
 		{"refusing server", (*Cluster).refuse},
@@ -40,7 +40,8 @@ func (c *Cluster) refuse(ctx context.Context, round int) (time.Duration, error) 
 }
 
 func (c *Cluster) cutColo(ctx context.Context, round int) (time.Duration, error) {
-	return c.cut(ctx, addresses(c.nodes[round%Nodes].uplinks))
+	victim := c.nodes[(round+1)%Nodes] // not the one that has just refused
+	return c.cut(ctx, addresses(victim.uplinks))
 }
 
 func (c *Cluster) cutUpstream(ctx context.Context, round int) (time.Duration, error) {

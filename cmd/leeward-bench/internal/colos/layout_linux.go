@@ -83,7 +83,11 @@ func layout() (list []colo) {
 }
 
 // roundTrip returns the time between two hosts: the colos, and then the host of the witnesses.
-func roundTrip(a, b int) time.Duration {
+func (o Options) roundTrip(a, b int) time.Duration {
+	if o.Nearby {
+		return 0
+	}
+
 	milliseconds := [Nodes + 1][Nodes + 1]int{
 		{},
 		{8},

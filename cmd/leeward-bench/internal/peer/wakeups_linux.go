@@ -1,10 +1,12 @@
 package peer
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 )
 
 // Wakeups says for each thread how often it has gone to sleep, and so how often it has woken.
@@ -30,6 +32,9 @@ func wakeupsOf(pids ...int) (Wakeups, error) {
 
 		for _, thread := range threads {
 			text, err := os.ReadFile(filepath.Join(dir, thread.Name(), "status"))
+			if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
+				continue // it has just ended
+			}
 			if err != nil {
 				return nil, err
 			}
@@ -45,15 +50,11 @@ func wakeupsOf(pids ...int) (Wakeups, error) {
 	return counts, nil
 }
 
-// Since returns the number of wake-ups after an earlier count.
-func (w Wakeups) Since(earlier Wakeups) (sum int, err error) {
-	for thread := range earlier {
-		if _, ok := w[thread]; !ok {
-			return 0, fmt.Errorf("thread %s has ended, so its wake-ups are unknown", thread)
-		}
-	}
+// Since returns the number of wake-ups after an earlier count. It misses those of threads that have ended meanwhile,
+// so count often.
+func (w Wakeups) Since(earlier Wakeups) (sum int) {
 	for thread, n := range w {
 		sum += n - earlier[thread]
 	}
-	return sum, nil
+	return sum
 }

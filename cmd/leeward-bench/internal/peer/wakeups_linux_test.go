@@ -10,11 +10,8 @@ func TestWakeupsOfAllThreads(t *testing.T) {
 		t.Errorf("got %v, %v, want the several threads of a Go program", own, err)
 	}
 
-	earlier := Wakeups{"1": 10, "2": 20}
-	if n, err := (Wakeups{"1": 11, "2": 22, "3": 4}).Since(earlier); err != nil || n != 7 {
-		t.Errorf("with a new thread: got %d, %v, want 7", n, err)
-	}
-	if n, err := (Wakeups{"1": 11}).Since(earlier); err == nil {
-		t.Errorf("with a thread that has ended: got %d, want an error", n)
+	earlier := Wakeups{"stays": 10, "ends": 20}
+	if n := (Wakeups{"stays": 13, "begins": 4}).Since(earlier); n != 7 {
+		t.Errorf("got %d wake-ups, want 7", n)
 	}
 }
