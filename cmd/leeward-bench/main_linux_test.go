@@ -20,7 +20,6 @@ import (
 	"leeward/cmd/leeward-bench/internal/limits"
 	"leeward/cmd/leeward-bench/internal/peer"
 	"leeward/cmd/leeward-bench/internal/wire"
-	"leeward/cmd/leeward-bench/internal/workload"
 	"leeward/dnsserver/interop/testenv"
 )
 
@@ -151,11 +150,8 @@ func TestCalmAndFailover(t *testing.T) {
 	if err := wire.Permitted(); err != nil {
 		t.Skip("needs root: ", err)
 	}
-	ctx, dir := t.Context(), t.TempDir()
-	opts := colos.Options{Program: peer.Leeward(build(t)), Dir: dir, Database: dir + "/city.mmdb", Nearby: true}
-	if err := workload.Database(opts.Database, 10); err != nil {
-		t.Fatal(err)
-	}
+	ctx := t.Context()
+	opts := colos.Options{Program: peer.Leeward(build(t)), Dir: t.TempDir(), Nearby: true}
 
 	err := colos.With(ctx, opts, func(c *colos.Cluster) error {
 		if err := c.AwaitCalm(ctx); err != nil {

@@ -47,10 +47,6 @@ func (k inClusters) run(ctx context.Context, b *Bench) (r Result, err error) {
 }
 
 func (k inClusters) runRound(ctx context.Context, b *Bench, contenders []*contender, round int) error {
-	database, err := b.database(1000) // with the built-in map, twelve nodes take long to start
-	if err != nil {
-		return err
-	}
 	dir := b.newDir("colos")
 
 	var calm atomic.Int32
@@ -60,12 +56,7 @@ func (k inClusters) runRound(ctx context.Context, b *Bench, contenders []*conten
 		started := sync.OnceFunc(starting.Done)
 		defer started()
 
-		opts := colos.Options{
-			Program:     c.program,
-			Dir:         dir + "-" + c.label,
-			Database:    database,
-			QuickReturn: k.quickReturn,
-		}
+		opts := colos.Options{Program: c.program, Dir: dir + "-" + c.label, QuickReturn: k.quickReturn}
 		return colos.With(ctx, opts, func(cluster *colos.Cluster) error {
 			if err := cluster.AwaitCalm(ctx); err != nil {
 				c.problem = "the cluster does not become calm: " + err.Error()

@@ -23,7 +23,6 @@ import (
 type Options struct {
 	Program     *peer.Program // a Leeward; clusters that run at the same time need programs with different names
 	Dir         string        // a new directory
-	Database    string        // path of a city database
 	Nearby      bool          // packets have no delay, which leaves a busy machine more time for each probe
 	QuickReturn bool          // clients return to a colo without a hold and a ramp
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leeward/cmd/internal/tool"
+	"leeward/cmd/leeward-bench/internal/workload"
 	"leeward/internal/util"
 )
 
@@ -110,6 +111,7 @@ func (c colo) writeFiles(dir string, opts Options) error {
 	zones := filepath.Join(dir, "zones")
 	err := errors.Join(
 		os.MkdirAll(zones, 0o755),
+		workload.TinyDatabase(filepath.Join(dir, "tiny.mmdb")),
 		tool.WriteFile(filepath.Join(dir, "gossip.key"), strings.Repeat("A", 43)+"=\n", 0o600),
 		tool.WriteFile(filepath.Join(dir, "nets.txt"), nets, 0o600),
 		tool.WriteFile(filepath.Join(dir, "leeward.yaml"), configuration(opts), 0o600))
@@ -156,7 +158,7 @@ incidents: {webhooks: [{name: pager, url: "http://%s/"}]}
 		}
 	}
 
-	fmt.Fprintf(&b, "steering:\n  geo: {nets: nets.txt, database: %q}\n  witnesses:\n", opts.Database)
+	b.WriteString("steering:\n  geo: {nets: nets.txt, database: tiny.mmdb}\n  witnesses:\n")
 	for _, u := range upstreams() {
 		fmt.Fprintf(&b, "  - {upstream: %s, address: %s}\n", u.name, u.witness())
 	}

@@ -37,6 +37,30 @@ func Database(path string, networks int) error {
 		}
 		at += 1 << (32 - bits)
 	}
+	return writeTree(path, tree)
+}
+
+// TinyDatabase writes a database with one network of each family. So a node needs no built-in map, and starts at once.
+func TinyDatabase(path string) error {
+	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "GeoLite2-Country"})
+	if err != nil {
+		return err
+	}
+
+	record := mmdbtype.Map{"country": mmdbtype.Map{"iso_code": mmdbtype.String("NL")}}
+	for _, prefix := range []string{"1.0.0.0/8", "2a00::/12"} {
+		_, network, err := net.ParseCIDR(prefix)
+		if err != nil {
+			return err
+		}
+		if err := tree.Insert(network, record); err != nil {
+			return fmt.Errorf("network %s: %w", network, err)
+		}
+	}
+	return writeTree(path, tree)
+}
+
+func writeTree(path string, tree *mmdbwriter.Tree) error {
 	f, err := os.Create(path)
 	if err != nil {
 		return err
