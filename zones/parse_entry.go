@@ -445,8 +445,8 @@ func (f *fileParser) parseDirective(e *entry) error {
 	}
 }
 
-// include parses the file of an $INCLUDE. The $ORIGIN, $TTL and last owner of that file do not apply to the
-// rest of this one.
+// include parses the file of an $INCLUDE. That file begins with the last owner of this one, as in BIND and NSD. Its own
+// $ORIGIN, $TTL and last owner do not apply to the rest of this one.
 func (f *fileParser) include(at filePosition, args []string) error {
 	if f.withoutFile {
 		return at.fault("$INCLUDE", "is only possible in a zone file")
@@ -485,7 +485,7 @@ func (f *fileParser) include(at filePosition, args []string) error {
 
 	sub := &fileParser{
 		collector: f.collector, file: shown, dir: path.Dir(rel), includedBy: append(slices.Clone(f.includedBy), shown),
-		origin: origin, ttl: f.ttl,
+		origin: origin, ttl: f.ttl, owner: f.owner, badOwner: f.badOwner,
 	}
 	sub.parseText(data)
 	return nil

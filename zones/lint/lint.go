@@ -40,6 +40,7 @@ func Check(src zones.Source, now time.Time, beside Beside) (*zones.Zone, []Findi
 		now:    now,
 		beside: beside,
 		report: report{byLint: map[string]*Finding{}, all: beside.AllPlaces},
+		begun:  map[string]bool{},
 	}
 
 	var err error
@@ -89,6 +90,7 @@ type check struct {
 	servers     map[zones.Name]bool // name servers below delegations
 	unserved    []*zones.RRset      // RRsets that are not served, because they are at or below delegations
 	steeredSets []steeredRRset      // steered RRsets
+	begun       map[string]bool     // files whose first record has been checked
 
 	onFinding func(of rule, s *zones.RRset, record int, what string) // gets the findings if there is no file
 	nsecs     map[zones.Name]*zones.RRset

@@ -29,6 +29,12 @@ func (c *check) entry(e zones.Entry) {
 	case e.Record == nil:
 		c.directive(e, say)
 	default:
+		if e.Bare && !c.begun[e.File] {
+			say(refusedByKnot(), "the first record has no name, and gets %s from before the $INCLUDE: write the name",
+				e.Record.Header().Name)
+		}
+		c.begun[e.File] = true
+
 		at := typeAt(e)
 		if at < 0 {
 			return

@@ -1,6 +1,8 @@
 package lint
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -84,5 +86,17 @@ func TestSpellingsOfOthers(t *testing.T) {
 				t.Errorf("%q has the finding %s, but the first tool to refuse it is number %d", line, finding, first)
 			}
 		}
+	}
+}
+
+func TestIncludedFileBeginsWithoutName(t *testing.T) {
+	file := zoneWith(t, "shop TXT a\n$INCLUDE part")
+	if err := os.WriteFile(filepath.Join(filepath.Dir(file), "part"), []byte(" TXT b\n TXT c\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	said, good := findingsOf(t, "example", file, time.Now())
+	if !good || len(said) != 1 || !strings.Contains(said[0], "gets shop.example. from before the $INCLUDE") {
+		t.Errorf("good: %t, findings: %q", good, said)
 	}
 }
