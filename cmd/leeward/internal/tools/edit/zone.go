@@ -234,6 +234,9 @@ func (z *ZoneFile) editedLines(changes []Change) (lines map[string][]string, app
 			appended += z.line(c.To)
 		}
 	}
+	if err := z.checkIncluded(rewritten); err != nil {
+		return nil, "", err
+	}
 	z.keepOwners(rewritten)
 
 	lines, err = z.withEntries(rewritten)
@@ -274,22 +277,52 @@ func (z *ZoneFile) line(r Record) string {
 	return fmt.Sprintf("%-10s %2d IN %-5s %s\n", owner, r.TTL, zones.TypeName(r.Type), r.Content())
 }
 
-// keepOwners gives an owner to each entry that has inherited it from a removed one.
+// isRemoved reports whether at most the comments of an entry are left.
+func isRemoved(rewritten string) bool { return rewritten == "" || rewritten[0] == ';' }
+
+// keepOwners gives an owner to each entry that has inherited it from a removed one in the same file.
 func (z *ZoneFile) keepOwners(rewritten []string) {
-	orphaned := "" // the owner of a removed entry, as written
+	orphaned := map[string]string{} // the owner of a removed entry, as written, by file
 	for i, e := range z.entries {
-		isRemoved := rewritten[i] == "" || rewritten[i][0] == ';'
-		switch {
-		case isRemoved && !e.Bare:
-			orphaned = e.Words[0]
-		case !isRemoved && e.Bare && orphaned != "":
+		if isRemoved(rewritten[i]) {
+			if !e.Bare {
+				orphaned[e.File] = e.Words[0]
+			}
+			continue
+		}
+
+		if owner := orphaned[e.File]; e.Bare && owner != "" {
 			blanks := len(rewritten[i]) - len(strings.TrimLeft(rewritten[i], " "))
-			rewritten[i] = orphaned + rewritten[i][max(min(len(orphaned), blanks-1), 0):]
-			orphaned = ""
-		case !isRemoved:
-			orphaned = ""
+			rewritten[i] = owner + rewritten[i][max(min(len(owner), blanks-1), 0):]
+		}
+		delete(orphaned, e.File)
+	}
+}
+
+// checkIncluded returns an error if an included file would inherit another owner. The name cannot be written into
+// that file, because other zones may include it under other names.
+func (z *ZoneFile) checkIncluded(rewritten []string) error {
+	before, after := map[string]string{}, map[string]string{} // the last owner, by file
+	for i, e := range z.entries {
+		if !e.Bare {
+			before[e.File] = e.record.Name
+		}
+		if isRemoved(rewritten[i]) {
+			continue
+		}
+
+		after[e.File] = e.record.Name
+		if before[e.File] != "" {
+			continue
+		}
+		for file, owner := range before {
+			if owner == e.record.Name && after[file] != owner {
+				return fmt.Errorf("%s:%d: the record takes its name from one that would be removed: write the name",
+					e.File, e.Line)
+			}
 		}
 	}
+	return nil
 }
 
 // withEntries returns the lines of the files, with a new text for each entry.

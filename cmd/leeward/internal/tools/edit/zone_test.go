@@ -85,3 +85,35 @@ func TestRemove(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovedOwnerBeforeInclude(t *testing.T) {
+	const head, removed = "$TTL 60\n@ SOA ns host 1 2 3 4 5\n@ NS ns\n", "www A 192.0.2.1\n"
+	for _, row := range []struct{ main, part, want string }{
+		{removed + "$INCLUDE part\n", " TXT a\n", "part:1: the record takes its name"},
+		{"www TXT b\n" + removed + "$INCLUDE part\n", " TXT a\n", "www TXT b\n$INCLUDE part\n| TXT a\n"},
+		{removed + " TXT b\n$INCLUDE part\n", " TXT a\n", "www TXT b\n$INCLUDE part\n| TXT a\n"},
+		{removed + "$INCLUDE part\n TXT b\n", "x TXT a\n", "$INCLUDE part\nwww TXT b\n|x TXT a\n"},
+		{"$INCLUDE part\n TXT b\n", removed, "$INCLUDE part\n TXT b\n|"},
+	} {
+		dir := t.TempDir()
+		main, part := filepath.Join(dir, "main"), filepath.Join(dir, "part")
+		for file, text := range map[string]string{main: head + row.main, part: row.part} {
+			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		z, err := ReadZone("\x01z\x00", main)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		texts, err := z.Remove([]Change{{From: Record{"www.z.", dns.TypeA, 60, "192.0.2.1"}}})
+		got := texts[main] + "|" + texts[part]
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, row.want) {
+			t.Errorf("%q with %q: got %q, want %q", row.main, row.part, got, row.want)
+		}
+	}
+}
