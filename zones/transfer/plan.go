@@ -30,7 +30,8 @@ func (s Secondary) skips() func(zones.Name) bool {
 	return func(origin zones.Name) bool {
 		_, isOmitted := slices.BinarySearch(omit, origin)
 		_, isWanted := slices.BinarySearch(only, origin)
-		return isOmitted || s.Only != nil && !isWanted
+		isUnwanted := s.Only != nil && !isWanted
+		return isOmitted || isUnwanted
 	}
 }
 

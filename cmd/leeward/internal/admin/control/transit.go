@@ -283,7 +283,8 @@ func (c *Control) editors(t transit, view *dnsserver.View) string {
 	// Any zone with a server in a colo may get a new one.
 	addr, _ := t.drain.Place.Address()
 	origins := c.steered.zonesWith(func(a netip.Addr) bool {
-		return a == addr || t.arrives() && view.Network.UplinkOf(a) != steering.NoUplink
+		mayGetServer := t.arrives() && view.Network.UplinkOf(a) != steering.NoUplink
+		return a == addr || mayGetServer
 	})
 
 	var homes []string

@@ -100,12 +100,15 @@ func (j unsyncedJob) movesNameServer(host string, addrs []netip.Addr) bool {
 //	is no listed node    adds a server that this node does not know yet, perhaps with a node
 func (j unsyncedJob) changesNS(servers map[string][]netip.Addr) bool {
 	_, isAddress := j.drain.Place.Address()
-	retiresNode := !j.arrives() && (!isAddress || slices.ContainsFunc(j.listed, j.movesNode))
+	mayHaveNode := !isAddress || slices.ContainsFunc(j.listed, j.movesNode)
+	retiresNode := !j.arrives() && mayHaveNode
 	addsUnknown := j.arrives() && !j.configured
 
 	for host, addrs := range servers {
 		isListed := runsOn(j.listed, host, addrs)
-		if j.movesNameServer(host, addrs) || isListed && retiresNode || !isListed && addsUnknown {
+		mayLosePeer := isListed && retiresNode
+		mayBeNew := !isListed && addsUnknown
+		if j.movesNameServer(host, addrs) || mayLosePeer || mayBeNew {
 			return true
 		}
 	}

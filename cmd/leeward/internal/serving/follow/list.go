@@ -61,7 +61,8 @@ func (z *Zones) isConfigured(node string) bool { return z.only[node] == nil }
 
 // counts reports whether the file of a followed node counts for a zone.
 func (z *Zones) counts(node string, origin zones.Name) bool {
-	return z.Homes[origin] == node || z.Homes[origin] == "" && z.isConfigured(node)
+	countsByDefault := z.Homes[origin] == "" && z.isConfigured(node)
+	return z.Homes[origin] == node || countsByDefault
 }
 
 // internalNames is the parent of the zones that only nodes may get.

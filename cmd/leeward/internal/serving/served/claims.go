@@ -75,7 +75,8 @@ func (c *Chain) advanceClaims() bool {
 
 		claim := z.claims[origin]
 		hasFile[claim.Zone] = c.Store.File(origin) != ""
-		if claim.Node == self && hasFile[claim.Zone] || c.Follower.Offers(claim.Node, origin) {
+		isHere := claim.Node == self && hasFile[claim.Zone]
+		if isHere || c.Follower.Offers(claim.Node, origin) {
 			offered = append(offered, claim)
 		}
 	}
@@ -217,7 +218,8 @@ func (c *Chain) outrunClaimed(z *Zones) error {
 
 // hides reports whether a secondary that has one version would miss another.
 func hides(has, other *zones.Zone) bool {
-	return zones.Ahead(has.Serial(), other.Serial()) || has.Serial() == other.Serial() && has.Digest() != other.Digest()
+	reusesSerial := has.Serial() == other.Serial() && has.Digest() != other.Digest()
+	return zones.Ahead(has.Serial(), other.Serial()) || reusesSerial
 }
 
 // reportOlderMembers reports the running nodes that cannot follow the claims.

@@ -246,7 +246,8 @@ func (c *Chain) keepsChecks(z *Zones, file *zones.Zone) error {
 		trail := z.WithRecords.Follow(zones.HostName(s.Host), func(zones.Name) zones.Name { return "" })
 		for _, end := range trail.Ends {
 			for _, addr := range end.Set.Addrs() {
-				if end.Zone.Origin() == file.Origin() || file.HasService(s) && z.inFile[end.Zone.Origin()] {
+				checksHostInFile := file.HasService(s) && z.inFile[end.Zone.Origin()]
+				if end.Zone.Origin() == file.Origin() || checksHostInFile {
 					atAddress := s
 					atAddress.Host, atAddress.Addr = "", addr
 					services = append(services, atAddress)

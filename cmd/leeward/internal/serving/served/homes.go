@@ -82,7 +82,8 @@ func (c *Chain) findUnsettled(z *Zones, homes map[zones.Name]string, fetched []*
 	}
 
 	for origin, node := range homes {
-		hasMoved := before.Unsettled[origin] || before.Homes != nil && before.Homes[origin] != node
+		hasNewHome := before.Homes != nil && before.Homes[origin] != node
+		hasMoved := before.Unsettled[origin] || hasNewHome
 		if !hasMoved || node == c.Settings().Config.Node.Name {
 			continue
 		}
@@ -129,7 +130,12 @@ func (c *Chain) wasRemoved(z *Zones, origin zones.Name, fetched []*zones.Zone) b
 
 // LeftBehind reports whether a zone has moved, so that a file of this node is not served.
 func (z *Zones) LeftBehind(origin zones.Name) bool {
-	return z.home(origin).Node != "" && (z.File(origin) == nil || !z.ownFiles[origin] && !z.formerFiles[origin])
+	if z.home(origin).Node == "" {
+		return false
+	}
+
+	usesLocalFile := z.ownFiles[origin] || z.formerFiles[origin]
+	return z.File(origin) == nil || !usesLocalFile
 }
 
 // hasCopy reports whether a zone has arrived from a node.
@@ -166,9 +172,13 @@ func (c *Chain) holdMoved(z Zones) Zones {
 		node := cmp.Or(z.claims[origin].Here.Source, z.records.Home(origin).Node)
 		last := before.WithRecords.Zone(origin)
 		inLog := z.records.Head(origin) != nil || !z.records.Home(origin).Deleted.IsZero()
-		isFromHome := z.ownFiles[origin] || !z.formerFiles[origin] && c.hasCopy(c.Secondaries.Zones(), origin, node)
+		usesLocalFile := z.ownFiles[origin] || z.formerFiles[origin]
+		usesCopy := !usesLocalFile && c.hasCopy(c.Secondaries.Zones(), origin, node)
+		isFromHome := z.ownFiles[origin] || usesCopy
 		arrived := z.Shared.Homes[origin] == node && isFromHome && isReady(z.Chosen.Zone(origin))
-		if node == "" || inLog || last == nil || !z.waits(origin) && (arrived || !c.Clustered) {
+		isOnItsWay := c.Clustered && !arrived
+		isSettled := !z.waits(origin) && !isOnItsWay
+		if node == "" || inLog || last == nil || isSettled {
 			continue
 		}
 

@@ -105,8 +105,13 @@ func NeedsNoFiles(cfg *config.Config) bool {
 // knowsOtherZones reports whether the state has zones without a file, or zones that may have moved to another node.
 func knowsOtherZones(cfg *config.Config) bool {
 	saved := state.Directory(cfg.State.Directory)
-	return dynamic.HasZones(saved.Dynamic()) ||
-		cfg.Cluster != nil && (saved.HasClaims() || dynamic.HasMoves(saved.Dynamic()))
+	switch {
+	case dynamic.HasZones(saved.Dynamic()):
+		return true
+	case cfg.Cluster == nil:
+		return false
+	}
+	return saved.HasClaims() || dynamic.HasMoves(saved.Dynamic())
 }
 
 // inspect returns the errors that leeward check finds in a zone that can be served nevertheless.
