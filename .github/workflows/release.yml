@@ -20,7 +20,7 @@ jobs:
       - run: git config --system safe.directory '*' # another user owns the checkout
       - run: apt-get update -q && apt-get install -y -q --no-install-recommends mkdocs
       - run: go run ./packaging/release --out dist
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: dist
           path: dist
@@ -33,7 +33,7 @@ jobs:
       contents: write
     steps:
       - uses: actions/checkout@v5
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: dist
           path: dist
