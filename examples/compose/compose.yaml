@@ -24,6 +24,7 @@ services:
       - CHOWN # for commands such as init and add, which write the configuration
       - DAC_OVERRIDE
       - FOWNER
+      - KILL # lets the init process of Docker, if you enable it, pass signals to the server
     security_opt: ["no-new-privileges:true"]
 
     read_only: true
