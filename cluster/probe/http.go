@@ -156,7 +156,7 @@ func (h *httpCheck) send(ctx context.Context, addr netip.Addr, request []byte, q
 	r, err := exchange(conn, request, !q.unpadded)
 	if err == nil {
 		if a, ok := ctx.Value(replyKey{}).(*reply); ok {
-			a.status = r.status
+			a.status, a.retryAfter = r.status, r.retryAfter
 		}
 		if next := h.redirectIn(r); next != nil {
 			return next
@@ -335,7 +335,8 @@ type response struct {
 	location string
 	cookies  []string // the Set-Cookie fields
 
-	isChallenge bool // it has one of challengeFields
+	retryAfter  time.Duration // the pause that it asks for
+	isChallenge bool          // it has one of challengeFields
 }
 
 // challengeFields mark the page with which a filter tests for a browser: that of Cloudflare, and that of AWS WAF.

@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
+
+	"leeward/internal/web"
 )
 
 // exchangeHTTP1 sends a request, and reads the header of the final response.
@@ -69,6 +71,7 @@ func readHeader(reader *bufio.Reader) (r response, err error) {
 	r.gzip = slices.ContainsFunc(slices.Concat(header["content-encoding"], header["transfer-encoding"]), isGzip)
 	r.location = cmp.Or(header["location"]...)
 	r.cookies = header["set-cookie"]
+	r.retryAfter = web.RetryAfter(http.Header{"Retry-After": header["retry-after"], "Date": header["date"]})
 	r.isChallenge = slices.ContainsFunc(challengeFields, func(name string) bool { return header[name] != nil })
 	r.body, err = bodyOf(reader, r.status, header)
 	return r, err
@@ -77,7 +80,7 @@ func readHeader(reader *bufio.Reader) (r response, err error) {
 // isGzip reports whether a coding is gzip, which has a second name (RFC 9110, section 8.4.1.3).
 func isGzip(coding string) bool { return strings.TrimPrefix(strings.ToLower(coding), "x-") == "gzip" }
 
-// readFields reads a header or trailer, and returns the items in the fields that describe the body or a redirect.
+// readFields reads a header or trailer, and returns the items in the fields that a probe needs.
 func readFields(reader *bufio.Reader) (map[string][]string, error) {
 	header, name := map[string][]string{}, ""
 	for {
@@ -100,7 +103,7 @@ func readFields(reader *bufio.Reader) (map[string][]string, error) {
 		case "content-length", "content-encoding", "transfer-encoding":
 			items := strings.Fields(strings.ReplaceAll(strings.ToLower(value), ",", " "))
 			header[name] = append(header[name], items...)
-		case "location", "set-cookie", challengeFields[0], challengeFields[1]:
+		case "location", "set-cookie", "retry-after", "date", challengeFields[0], challengeFields[1]:
 			header[name] = append(header[name], strings.TrimSpace(value))
 		}
 	}
@@ -330,6 +333,7 @@ func (s *stream) readHeader(f *http2.MetaHeadersFrame) (err error) {
 	s.gzip = isGzip(header.Get("Content-Encoding"))
 	s.location = header.Get("Location")
 	s.cookies = header.Values("Set-Cookie")
+	s.retryAfter = web.RetryAfter(header)
 	s.isChallenge = slices.ContainsFunc(challengeFields, func(name string) bool { return header.Get(name) != "" })
 	length := header.Get("Content-Length")
 	if s.sized = length != "" && mayHaveBody(s.status); s.sized {

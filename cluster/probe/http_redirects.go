@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"leeward/internal/util"
+	"leeward/internal/web"
 	"leeward/steering"
 )
 
@@ -124,7 +125,13 @@ func (h *httpCheck) redirectIn(r response) error {
 	from := *h.path
 	from.Scheme, from.Host = string(h.check.Type), h.check.Host
 	to, err := from.Parse(r.location)
-	if err != nil || siteOf(to) != siteOf(&from) || (to.Scheme != "http" && to.Scheme != "https") {
+	if err != nil {
+		return nil
+	}
+
+	to = web.InASCII(*to)
+	isPage := to.Scheme == "http" || to.Scheme == "https"
+	if !isPage || siteOf(to) != siteOf(web.InASCII(from)) {
 		return nil
 	}
 
@@ -132,7 +139,7 @@ func (h *httpCheck) redirectIn(r response) error {
 	c.Type = steering.CheckType(to.Scheme)
 	c.Verify = c.Type == steering.CheckHTTPS
 	c.Host = strings.ToLower(to.Host)
-	c.Path = strings.ReplaceAll(to.RequestURI(), " ", "%20")
+	c.Path = to.RequestURI()
 	c.Port = 80
 	if c.Verify {
 		c.Port = 443

@@ -111,3 +111,24 @@ func TestPagesBehindRedirectsRememberRefusedPadding(t *testing.T) {
 		t.Errorf("%s, after %d refusals", got, refused.Load())
 	}
 }
+
+func TestRedirectInUnicodeIsFollowed(t *testing.T) {
+	at := site(t, "127.0.0.1", func(w http.ResponseWriter, r *http.Request) {
+		host, port, _ := net.SplitHostPort(r.Host)
+		if host+r.RequestURI == "www.xn--bcher-kva.example/?%C3%BC" {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		w.Header().Set("Location", "http://www.BÜCHER.example:"+port+"/?ü")
+		w.WriteHeader(http.StatusFound)
+	})
+
+	_, port, _ := net.SplitHostPort(at)
+	for _, host := range []string{"xn--bcher-kva.example", "bücher.example"} {
+		c := steering.Check{Type: steering.CheckHTTP, Host: host + ":" + port, Status: []int{200, 302}, Follow: true}
+		run, addr := checkOf(t, c, at)
+		if got := try(t, run, addr, longTimeout); got != "status 502" {
+			t.Errorf("%s: %s", host, got)
+		}
+	}
+}

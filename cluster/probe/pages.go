@@ -23,6 +23,7 @@ const (
 	firstLook    = time.Second            // when the scheduler first looks at a running request
 	lookEvery    = 250 * time.Millisecond // and how often after that
 	limitMemory  = 10 * time.Minute       // for how long status 429 makes requests rarer
+	addedPause   = 12 * time.Second       // the most that Retry-After adds, because it delays the return of clients
 )
 
 // Each late page adds lateWeight to a score, and each other page takes one off. So a server becomes slow if more than a
@@ -69,6 +70,7 @@ type pageWatch struct {
 
 	lastAsked time.Time // start of the last request
 	limited   time.Time // when the server last said 429
+	retryAt   time.Time // end of the pause that it has asked for then
 	myTurn    bool      // the next regular probe asks for the page, see Turn
 	skips     bool      // some regular probes leave the page to other nodes
 	due       bool      // a request is due before the next regular probe
@@ -178,15 +180,21 @@ func (w *watch) asksForPage(kind probeKind, now time.Time) bool {
 
 // pauseForLimit returns the shortest time between two requests. After status 429, every second regular probe asks, and
 // every fourth while the server says nothing else. Another failure is confirmed without a pause.
+//
+// Retry-After applies only once the vote is down, so that it cannot delay that vote.
 func (w *watch) pauseForLimit(now time.Time) time.Duration {
 	h, interval := w.history, w.check.Interval
+	everyFourth := 4*interval - interval/2
 	switch {
 	case now.Sub(w.pages.limited) > limitMemory:
 		return 0
 	case h.failures > 0 && h.lastLoss.cause != steering.CauseRateLimit && !h.down():
 		return 0
+	case h.failures >= w.check.Fall && h.down():
+		asked := w.pages.retryAt.Sub(w.pages.lastAsked)
+		return min(max(asked, everyFourth), everyFourth+addedPause)
 	case h.failures >= w.check.Fall:
-		return 4*interval - interval/2
+		return everyFourth
 	}
 	return 2*interval - interval/2
 }

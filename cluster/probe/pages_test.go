@@ -30,6 +30,7 @@ type webServer struct {
 	lossy   bool        // every second handshake is repeated
 	hanging []string    // names that never answer
 	header  http.Header // of the last request
+	fields  string      // of each response
 	dials   int
 	pages   int
 	busy    int
@@ -97,7 +98,7 @@ func (s *webServer) serve(c net.Conn) {
 	s.busy++
 	s.busiest = max(s.busiest, s.busy)
 	s.header = request.Header
-	status, delay := s.status, s.delay
+	status, delay, fields := s.status, s.delay, s.fields
 	if slices.Contains(s.hanging, request.Host) {
 		delay = time.Hour
 	}
@@ -105,7 +106,7 @@ func (s *webServer) serve(c net.Conn) {
 
 	time.Sleep(delay)
 	s.locked(func() { s.busy-- })
-	_, _ = fmt.Fprintf(c, "HTTP/1.1 %d X\r\nContent-Length: 0\r\n\r\n", status)
+	_, _ = fmt.Fprintf(c, "HTTP/1.1 %d X\r\n%sContent-Length: 0\r\n\r\n", status, fields)
 }
 
 // answer lets the server answer in one way for a while. It returns the number of requests, and the most at one time.
@@ -295,6 +296,43 @@ func TestStatus429MakesRequestsRarer(t *testing.T) {
 			t.Errorf("afterwards: %q after %d requests", s.firstVote(), pages)
 		}
 	})
+}
+
+func TestRetryAfter(t *testing.T) {
+	const in8s = "Sat, 28 Nov 2026 12:00:08 GMT\r\nDate: Sat, 28 Nov 2026 12:00:00 GMT"
+	for _, row := range []struct {
+		status      int
+		value       string
+		least, most int // requests in two minutes
+	}{
+		{429, "10", 10, 12},
+		{429, in8s, 13, 15},
+		{429, "86400", 7, 8},
+		{429, "1", 29, 31},
+		{429, "soon", 29, 31},
+		{503, "600", 119, 121},
+	} {
+		onWebServer(t, 1, "", func(s *webServer) {
+			s.locked(func() { s.fields = "Retry-After: " + row.value + "\r\n" })
+			s.answer(row.status, 0, 6*time.Second)
+			if got := s.firstVote(); got != fmt.Sprint("down status ", row.status) {
+				t.Errorf("%v: the failover is late: %q", row, got)
+			}
+
+			s.locked(func() { s.dials = 0 })
+			pages, _ := s.answer(row.status, 0, 2*time.Minute)
+			s.locked(func() {
+				if pages < row.least || pages > row.most || s.dials < 119 {
+					t.Errorf("%v: %d requests in %d connections", row, pages, s.dials)
+				}
+			})
+
+			s.answer(http.StatusOK, 0, 20*time.Second)
+			if got := s.firstVote(); got != "up " {
+				t.Errorf("%v: the return is late: %q", row, got)
+			}
+		})
+	}
 }
 
 func TestLossIsMeasuredWithConnections(t *testing.T) {

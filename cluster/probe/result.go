@@ -113,8 +113,9 @@ type reply struct {
 	cancelled bool
 	late      bool // this node had no CPU time during a part of the probe
 
-	validity *validity // of the server's certificate; nil: none was verified
-	status   int       // of the HTTP response; 0: none has come
+	validity   *validity     // of the server's certificate; nil: none was verified
+	status     int           // of the HTTP response; 0: none has come
+	retryAfter time.Duration // the pause that this response asks for
 
 	mayAsk        func() bool // decides whether a probe that has connected asks for the page; nil: it does
 	request       *request    // nil: the probe has not asked, or its check does not wait for pages

@@ -382,6 +382,7 @@ func (s *scheduler) evaluate(p probe, a reply, now time.Time) finishedProbe {
 	}
 	if e.result.failure.cause == steering.CauseRateLimit && w.pages != nil {
 		w.limited, w.pages.limited = now, now
+		w.pages.retryAt = now.Add(a.retryAfter)
 	}
 	return e
 }

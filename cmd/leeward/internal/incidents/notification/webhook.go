@@ -15,7 +15,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -24,6 +23,7 @@ import (
 	"leeward/cmd/leeward/internal/api"
 	"leeward/internal/messenger"
 	"leeward/internal/util"
+	"leeward/internal/web"
 )
 
 // Webhook is an address that messages are posted to.
@@ -181,7 +181,7 @@ func check(response *http.Response, reply []byte) error {
 	case status/100 == 3:
 		return &PermanentError{fmt.Errorf("%w: redirects are not followed", err)}
 	case status == http.StatusRequestTimeout, status == http.StatusTooEarly, status == http.StatusTooManyRequests, status/100 == 5:
-		if wait := retryAfter(response.Header); wait > 0 {
+		if wait := web.RetryAfter(response.Header); wait > 0 {
 			return &retryError{err, wait}
 		}
 		return err
@@ -198,24 +198,6 @@ func dropped(reply []byte) bool {
 		begins("Webhook message delivery failed") || begins("Microsoft Teams endpoint returned") || // Teams
 		fields["info"] == "no active devices to send to" || // Pushover
 		fields["ok"] == false || fields["success"] == false // chats
-}
-
-// retryAfter returns the pause that a server asks for, in seconds or as a date (RFC 9110, section 10.2.3). It compares the date with
-// the clock of the server, if the response has its time.
-func retryAfter(h http.Header) time.Duration {
-	text := h.Get("Retry-After")
-	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
-		return time.Duration(seconds) * time.Second
-	}
-	at, err := http.ParseTime(text)
-	if err != nil {
-		return 0
-	}
-	now, err := http.ParseTime(h.Get("Date"))
-	if err != nil {
-		now = time.Now()
-	}
-	return at.Sub(now)
 }
 
 // printable removes control characters, which could confuse terminals.

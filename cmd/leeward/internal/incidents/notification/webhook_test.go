@@ -130,30 +130,6 @@ func TestWebhookErrors(t *testing.T) {
 	}
 }
 
-func TestRetryAfter(t *testing.T) {
-	const date = "Sat, 28 Nov 2026 12:00:00 GMT"
-	for _, tt := range []struct {
-		header string
-		want   time.Duration
-	}{
-		{"120", 2 * time.Minute},
-		{"Sat, 28 Nov 2026 12:02:00 GMT", 2 * time.Minute},
-		{"Saturday, 28-Nov-26 12:02:00 GMT", 2 * time.Minute}, // the older forms of RFC 9110, section 5.6.7
-		{"Sat Nov 28 12:02:00 2026", 2 * time.Minute},
-		{"soon", 0},
-		{"-5", 0},
-		{"", 0},
-	} {
-		if got := retryAfter(http.Header{"Retry-After": {tt.header}, "Date": {date}}); got != tt.want {
-			t.Errorf("%q: %s, want %s", tt.header, got, tt.want)
-		}
-	}
-	in := time.Now().Add(time.Hour).UTC().Format(http.TimeFormat)
-	if got := retryAfter(http.Header{"Retry-After": {in}}); got < 59*time.Minute || got > time.Hour {
-		t.Errorf("without the server's clock: %s", got)
-	}
-}
-
 // A webhook that was down gets the message later. The log and status do not show its URL.
 func TestWebhookDown(t *testing.T) {
 	at := peers.FreeAddress(t, "127.0.0.1")

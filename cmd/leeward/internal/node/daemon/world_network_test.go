@@ -437,7 +437,11 @@ func (n *network) servePage(c net.Conn, f flow) {
 
 	switch fault {
 	case "limit":
-		_, _ = io.WriteString(c, "HTTP/1.1 429 Too Many Requests\r\nContent-Length: 0\r\n\r\n")
+		header := "Content-Length: 0\r\n"
+		if n.setup.has("pauses") {
+			header += "Retry-After: 3600\r\n"
+		}
+		_, _ = io.WriteString(c, "HTTP/1.1 429 Too Many Requests\r\n"+header+"\r\n")
 	case "filter":
 		_, _ = io.WriteString(c, "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n")
 	case "hang":

@@ -35,7 +35,7 @@ type setup struct {
 	// server), voters (dynamic records), crowd (another name has 30 addresses), noise (1 packet in 400 is lost),
 	// sources (each server is a source), apps (the sources have 200 more names), init (the settings that init writes),
 	// workers (a server works on five pages at a time), flaky (1 page in 100 fails) and load (colos have load:).
-	// With monitored, each node also gets queries from its own host.
+	// With monitored, each node also gets queries from its own host. With pauses, status 429 has a Retry-After.
 	with []string
 
 	tier

@@ -14,6 +14,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"leeward/internal/web"
 )
 
 const (
@@ -94,7 +96,8 @@ func transportTo(addr netip.Addr) *http.Transport {
 }
 
 func stayOnSite(next *http.Request, via []*http.Request) error {
-	host, first := strings.ToLower(next.URL.Hostname()), via[0].URL.Hostname()
+	next.URL = web.InASCII(*next.URL)
+	host, first := strings.ToLower(next.URL.Hostname()), web.InASCII(*via[0].URL).Hostname()
 	isOnSite := host == first || host == "www."+first
 	if !isOnSite || via[0].Host == unknownHost {
 		return http.ErrUseLastResponse

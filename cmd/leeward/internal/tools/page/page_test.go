@@ -60,3 +60,21 @@ func TestCompare(t *testing.T) {
 		}
 	}
 }
+
+func TestRedirectInUnicodeIsFollowed(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/" {
+			w.Header().Set("Location", "http://"+strings.Replace(r.Host, "xn--bcher-kva", "BÜCHER", 1)+"/start")
+			w.WriteHeader(http.StatusFound)
+		} else if !strings.HasPrefix(r.Host, "xn--bcher-kva.") {
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	defer server.Close()
+
+	at := netip.MustParseAddrPort(server.Listener.Addr().String())
+	got := Get(t.Context(), fmt.Sprintf("http://xn--bcher-kva.example:%d/", at.Port()), at.Addr())
+	if got.Status != http.StatusOK {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,56 @@
+// Package web interprets the fields Location and Retry-After of HTTP responses.
+package web
+
+import (
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/net/idna"
+)
+
+// InASCII returns a URL as a browser requests it: with xn--bcher-kva for the host bücher, and with escapes in the
+// query. Package url escapes only the path. An invalid host name stays as it is.
+func InASCII(u url.URL) *url.URL {
+	browser := idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false), idna.CheckHyphens(false))
+	name := u.Hostname()
+	if ascii, err := browser.ToASCII(name); err == nil && utf8.ValidString(name) {
+		u.Host = strings.Replace(u.Host, name, ascii, 1)
+	}
+
+	var query strings.Builder
+	for i, c := range []byte(u.RawQuery) {
+		if c == ' ' || c >= utf8.RuneSelf {
+			query.WriteString(url.PathEscape(u.RawQuery[i : i+1]))
+		} else {
+			query.WriteByte(c)
+		}
+	}
+	u.RawQuery = query.String()
+	return &u
+}
+
+// RetryAfter returns the pause that a server asks for, in seconds or as a date (RFC 9110, section 10.2.3). It compares
+// the date with the clock of the server, if the response has its time.
+func RetryAfter(h http.Header) time.Duration {
+	text := h.Get("Retry-After")
+	if text == "" {
+		return 0
+	}
+	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+
+	at, err := http.ParseTime(text)
+	if err != nil {
+		return 0
+	}
+	now, err := http.ParseTime(h.Get("Date"))
+	if err != nil {
+		now = time.Now()
+	}
+	return at.Sub(now)
+}
