@@ -19,11 +19,12 @@ func notifyCommand() *cobra.Command {
 	var file string
 	test := &cobra.Command{
 		Use:   "test",
-		Short: "Send a test message to each target",
-		Long: `Send a test message to each target in incidents.webhooks, run incidents.exec, and request incidents.heartbeat.
-Print each result. The exit code is 1 if one fails. A pager gets an alert, which is resolved at once.
+		Short: "Send a test message to each receiver",
+		Long: `Send a test message to each receiver in incidents.webhooks, run incidents.exec, and request
+incidents.heartbeat. Print each result. The exit code is 1 if one fails. A pager gets an alert, which is resolved
+at once.
 
-The running server sends the messages, and a target that it does not use yet fails. If no server can be asked, this
+The running server sends the messages, and a receiver that it does not use yet fails. If no server can be asked, this
 command sends them itself, as your user, and says so. The exit code is 1, too, if a server hangs or denies access.`,
 		Example: "  leeward notify test",
 		Args:    noArgs,

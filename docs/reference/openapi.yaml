@@ -740,7 +740,7 @@ components:
           format: date-time
           type: string
         error:
-          description: '"": the target has accepted it'
+          description: '"": the receiver has accepted it'
           type: string
         node:
           description: that has sent it
@@ -2760,7 +2760,7 @@ components:
           anyOf:
             - $ref: '#/components/schemas/Delivery'
             - type: "null"
-          description: 'from this node; null: none since it started or the target changed'
+          description: 'from this node; null: none since it started or the receiver changed'
         level:
           description: 'lowest level that it gets, as in Effect; "": all'
           type: string
@@ -2795,7 +2795,7 @@ components:
         - heartbeat
       type: object
     NotifyTest:
-      description: NotifyTest has the results of a test message to each target.
+      description: NotifyTest has the results of a test message to each receiver.
       properties:
         targets:
           items:
@@ -4206,7 +4206,7 @@ components:
       description: TestedTarget is the result of one test message.
       properties:
         error:
-          description: '"": the target has accepted it'
+          description: '"": the receiver has accepted it'
           type: string
         id:
           description: changes with the URL, headers and level
@@ -6007,7 +6007,7 @@ paths:
         - {}
         - token: []
         - certificate: []
-      summary: Targets of notifications, and their last deliveries
+      summary: Receivers of notifications, and their last deliveries
       tags:
         - notify
       x-role: read
@@ -6045,7 +6045,7 @@ paths:
         - {}
         - token: []
         - certificate: []
-      summary: Send a test notification to each target in use
+      summary: Send a test notification to each receiver in use
       tags:
         - notify
       x-role: admin

@@ -51,12 +51,13 @@ func changeRoutes(node *control.Control, notifier *incidents.Notifications) []Ro
 				return struct{}{}, node.ExpectRemoval(r.PathValue("site"))
 			})},
 		{Method: "GET", Pattern: "/v1/notify", Role: RoleRead, Reply: api.NotifyTargets{},
-			Summary: "Targets of notifications, and their last deliveries",
+			Summary: "Receivers of notifications, and their last deliveries",
 			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) {
 				return notifier.NotifyTargets(r.Context()), nil
 			})},
-		{Method: "POST", Pattern: notifyPath, Role: RoleAdmin, Summary: "Send a test notification to each target in use",
-			Long: true, Query: []Param{drill}, Reply: api.NotifyTest{},
+		{Method: "POST", Pattern: notifyPath, Role: RoleAdmin,
+			Summary: "Send a test notification to each receiver in use",
+			Long:    true, Query: []Param{drill}, Reply: api.NotifyTest{},
 			Handle: replyWith(func(r *http.Request, _ Caller) (any, error) {
 				return notifier.NotifyTest(r.Context(), r.URL.Query().Get("drill")), nil
 			})},

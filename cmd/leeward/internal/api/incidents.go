@@ -58,7 +58,7 @@ type NotifyTarget struct {
 	Delay    int       `json:"delay_seconds"` // shorter trouble is not sent
 	Failure  string    `json:"failure"`       // why this node cannot deliver a notification now; "": none has failed
 	LastSent *Delivery `json:"last_sent"`     // last start or end of an incident, from any node; null: none in 7 days
-	LastTest *Delivery `json:"last_test"`     // from this node; null: none since it started or the target changed
+	LastTest *Delivery `json:"last_test"`     // from this node; null: none since it started or the receiver changed
 }
 
 // Heartbeat is the state of the requests to incidents.heartbeat.
@@ -71,10 +71,10 @@ type Heartbeat struct {
 type Delivery struct {
 	At    time.Time `json:"at"`
 	Node  string    `json:"node"`  // that has sent it
-	Error string    `json:"error"` // "": the target has accepted it
+	Error string    `json:"error"` // "": the receiver has accepted it
 }
 
-// NotifyTest has the results of a test message to each target.
+// NotifyTest has the results of a test message to each receiver.
 type NotifyTest struct {
 	Targets []TestedTarget `json:"targets"`
 }
@@ -83,7 +83,7 @@ type NotifyTest struct {
 type TestedTarget struct {
 	Name  string `json:"name"`
 	ID    string `json:"id"`    // changes with the URL, headers and level
-	Error string `json:"error"` // "": the target has accepted it
+	Error string `json:"error"` // "": the receiver has accepted it
 }
 
 // WorstName is the steered RRset that an incident hit worst.

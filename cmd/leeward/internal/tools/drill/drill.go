@@ -195,7 +195,7 @@ func (d *drill) notify() {
 	}
 	for _, t := range sent.Targets {
 		if t.Error != "" {
-			d.add(Failed, "correct the target, and run: leeward notify test", "message to %s: %s", t.Name, t.Error)
+			d.add(Failed, "correct the receiver, and run: leeward notify test", "message to %s: %s", t.Name, t.Error)
 			continue
 		}
 		d.add(OK, "", "message to %s: sent", t.Name)
