@@ -134,20 +134,25 @@ type ZoneFile struct {
 
 type entry struct {
 	zones.Entry
-	record Record
+	record  Record
+	origins int // number of $ORIGIN lines before it in its file
 }
 
 // ReadZone parses a zone file.
 func ReadZone(origin zones.Name, path string) (*ZoneFile, error) {
 	z := &ZoneFile{Origin: origin, Path: path, Texts: map[string]string{}, lastOrigin: origin.String()}
+	origins := map[string]int{}
 	_, err := zones.ParseDraft(zones.Source{Origin: origin, File: path}, func(e zones.Entry) {
 		z.Texts[e.File] = ""
 		if e.Record != nil {
 			e.Text += "\n"
-			z.entries = append(z.entries, entry{e, RecordOf(e.Record)})
+			z.entries = append(z.entries, entry{e, RecordOf(e.Record), origins[e.File]})
 			z.Records = append(z.Records, RecordOf(e.Record))
-		} else if e.File == path && len(e.Words) == 2 && strings.EqualFold(e.Words[0], "$ORIGIN") {
-			z.lastOrigin = strings.ToLower(e.Words[1])
+		} else if len(e.Words) == 2 && strings.EqualFold(e.Words[0], "$ORIGIN") {
+			origins[e.File]++
+			if e.File == path {
+				z.lastOrigin = strings.ToLower(e.Words[1])
+			}
 		}
 	})
 	if err != nil {
@@ -287,16 +292,21 @@ func isRemoved(rewritten string) bool { return rewritten == "" || rewritten[0] =
 
 // keepOwners gives an owner to each entry that has inherited it from a removed one in the same file.
 func (z *ZoneFile) keepOwners(rewritten []string) {
-	orphaned := map[string]string{} // the owner of a removed entry, as written, by file
+	orphaned := map[string]entry{} // the removed entry that had the owner, by file
 	for i, e := range z.entries {
 		if isRemoved(rewritten[i]) {
 			if !e.Bare {
-				orphaned[e.File] = e.Words[0]
+				orphaned[e.File] = e
 			}
 			continue
 		}
 
-		if owner := orphaned[e.File]; e.Bare && owner != "" {
+		if removed, ok := orphaned[e.File]; ok && e.Bare {
+			owner := removed.Words[0]
+			if removed.origins != e.origins { // a relative name would now mean another one
+				owner = e.record.Name
+			}
+
 			blanks := len(rewritten[i]) - len(strings.TrimLeft(rewritten[i], " "))
 			rewritten[i] = owner + rewritten[i][max(min(len(owner), blanks-1), 0):]
 		}

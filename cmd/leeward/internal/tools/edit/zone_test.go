@@ -94,6 +94,7 @@ func TestRemovedOwnerBeforeInclude(t *testing.T) {
 		{removed + " TXT b\n$INCLUDE part\n", " TXT a\n", "www TXT b\n$INCLUDE part\n| TXT a\n"},
 		{removed + "$INCLUDE part\n TXT b\n", "x TXT a\n", "$INCLUDE part\nwww TXT b\n|x TXT a\n"},
 		{"$INCLUDE part\n TXT b\n", removed, "$INCLUDE part\n TXT b\n|"},
+		{removed + "$ORIGIN sub.z.\n TXT b\n", "", "$ORIGIN sub.z.\nwww.z. TXT b\n"},
 	} {
 		dir := t.TempDir()
 		main, part := filepath.Join(dir, "main"), filepath.Join(dir, "part")
