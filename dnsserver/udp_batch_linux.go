@@ -14,7 +14,7 @@ import (
 // (recvmmsg, sendmmsg). Only one loop may use a udpBatch.
 type udpBatch struct {
 	fd      uintptr
-	idle    *idleWaiter
+	idle    *idleWaiter // nil after detach
 	queries []mmsghdr
 	answers []mmsghdr
 	senders []unix.RawSockaddrAny // addresses that sent the queries
@@ -78,8 +78,7 @@ func (d *udpBatch) exchange() (taken, lost int, err error) {
 // send sends the answers in order, and skips those that the system refuses.
 func (d *udpBatch) send() (lost int) {
 	for sent := 0; sent < d.ready; {
-		n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, d.fd,
-			uintptr(unsafe.Pointer(&d.answers[sent])), uintptr(d.ready-sent), 0, 0, 0)
+		n, errno := d.sendmmsg(d.answers[sent:d.ready])
 		switch errno {
 		case 0:
 			sent += int(n)
@@ -94,24 +93,47 @@ func (d *udpBatch) send() (lost int) {
 	return lost
 }
 
-// receive waits for a query, and also receives all others that have arrived.
-func (d *udpBatch) receive() (taken int, err error) {
-	flags := uintptr(unix.MSG_WAITFORONE)
-	if d.idle.isIdle {
-		flags = unix.MSG_DONTWAIT
-		if err := d.idle.wait(); err != nil {
-			return 0, err
+func (d *udpBatch) sendmmsg(answers []mmsghdr) (sent uintptr, errno unix.Errno) {
+	if d.idle != nil && d.idle.isIdle {
+		if sent, errno = d.callAtOnce(unix.SYS_SENDMMSG, answers); errno != unix.EAGAIN {
+			return sent, errno
 		}
 	}
+	return d.call(unix.SYS_SENDMMSG, answers, 0)
+}
 
+// call calls sendmmsg or recvmmsg, which may block.
+func (d *udpBatch) call(trap uintptr, msgs []mmsghdr, flags uintptr) (n uintptr, errno unix.Errno) {
+	n, _, errno = unix.Syscall6(trap, d.fd, uintptr(unsafe.Pointer(&msgs[0])), uintptr(len(msgs)), flags, 0, 0)
+	return n, errno
+}
+
+// callAtOnce is like call, but cannot block. So it need not tell the runtime, which would first wake its monitor.
+func (d *udpBatch) callAtOnce(trap uintptr, msgs []mmsghdr) (n uintptr, errno unix.Errno) {
+	const flags = unix.MSG_DONTWAIT
+	n, _, errno = unix.RawSyscall6(trap, d.fd, uintptr(unsafe.Pointer(&msgs[0])), uintptr(len(msgs)), flags, 0, 0)
+	return n, errno
+}
+
+// receive waits for a query, and also receives all others that have arrived.
+func (d *udpBatch) receive() (taken int, err error) {
 	for i := range d.queries {
 		h := &d.queries[i].header
 		h.Namelen = unix.SizeofSockaddrAny
 		h.SetControllen(controlSize)
 	}
 
-	n, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, d.fd,
-		uintptr(unsafe.Pointer(&d.queries[0])), uintptr(len(d.queries)), flags, 0, 0)
+	var n uintptr
+	var errno unix.Errno
+	if d.idle.isIdle {
+		if err := d.idle.wait(); err != nil {
+			return 0, err
+		}
+		n, errno = d.callAtOnce(unix.SYS_RECVMMSG, d.queries)
+	} else {
+		n, errno = d.call(unix.SYS_RECVMMSG, d.queries, unix.MSG_WAITFORONE)
+	}
+
 	switch errno {
 	case 0:
 		return int(n), nil

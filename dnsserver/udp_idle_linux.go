@@ -5,6 +5,7 @@ import (
 	"os"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -84,11 +85,11 @@ func (w *idleWaiter) wait() error {
 	return nil
 }
 
-// hasEvent reports whether an epoll instance may have an event.
+// hasEvent reports whether an epoll instance may have an event. It does not block.
 func hasEvent(epoll uintptr) bool {
-	var events [1]unix.EpollEvent
-	n, err := unix.EpollWait(int(epoll), events[:], 0)
-	return n > 0 || err != nil
+	var event unix.EpollEvent
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, epoll, uintptr(unsafe.Pointer(&event)), 1, 0, 0, 0)
+	return n > 0 || errno != 0
 }
 
 // interrupt ends the present or the next wait. Any goroutine may call it.
