@@ -89,6 +89,8 @@ type check struct {
 	price   time.Duration // estimated processor time of a probe
 	run     checkFunc     // nil: not prepared yet, or invalid
 	invalid error
+
+	lastPassed struct{ v4, v6 *watch } // whose page has passed last
 }
 
 func newCheck(c steering.Check) *check {

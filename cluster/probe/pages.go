@@ -70,7 +70,7 @@ type pageWatch struct {
 
 	lastAsked time.Time // start of the last request
 	limited   time.Time // when the server last said 429
-	retryAt   time.Time // end of the pause that it has asked for then
+	retryAt   time.Time // end of the pause that it has asked for; zero after any other status
 	myTurn    bool      // the next regular probe asks for the page, see Turn
 	skips     bool      // some regular probes leave the page to other nodes
 	due       bool      // a request is due before the next regular probe
@@ -181,7 +181,7 @@ func (w *watch) asksForPage(kind probeKind, now time.Time) bool {
 // pauseForLimit returns the shortest time between two requests. After status 429, every second regular probe asks, and
 // every fourth while the server says nothing else. Another failure is confirmed without a pause.
 //
-// Retry-After applies only once the vote is down, so that it cannot delay that vote.
+// Retry-After applies only once the vote is down, and while another server has the clients. So it delays no failover.
 func (w *watch) pauseForLimit(now time.Time) time.Duration {
 	h, interval := w.history, w.check.Interval
 	everyFourth := 4*interval - interval/2
@@ -190,13 +190,31 @@ func (w *watch) pauseForLimit(now time.Time) time.Duration {
 		return 0
 	case h.failures > 0 && h.lastLoss.cause != steering.CauseRateLimit && !h.down():
 		return 0
-	case h.failures >= w.check.Fall && h.down():
+	case h.failures >= w.check.Fall && h.down() && w.hasStandIn():
 		asked := w.pages.retryAt.Sub(w.pages.lastAsked)
 		return min(max(asked, everyFourth), everyFourth+addedPause)
 	case h.failures >= w.check.Fall:
 		return everyFourth
 	}
 	return 2*interval - interval/2
+}
+
+// hasStandIn reports whether another address of the same site and family works. Only a URL tells the site: a named
+// check may serve many.
+func (w *watch) hasStandIn() bool {
+	other := *w.lastPassed()
+	if other == nil || other.gone || !steering.IsURL(w.target.Check) {
+		return false
+	}
+	return other.pages.works && other.history.failures == 0 && other.vote.State == steering.VoteUp
+}
+
+// lastPassed points to the watch whose page has passed last, among those with the check and family of w.
+func (w *watch) lastPassed() **watch {
+	if w.target.Addr.Unmap().Is4() {
+		return &w.check.lastPassed.v4
+	}
+	return &w.check.lastPassed.v6
 }
 
 // lookAtRequest lets a request count while it still runs.
@@ -355,6 +373,9 @@ func (w *watch) countAnswer(r result, a reply) {
 	g.redirects = a.redirects
 	g.givenUp, g.waited = 0, 0
 	g.works, g.last = r.outcome != failed, r
+	if g.works {
+		*w.lastPassed() = w
+	}
 	if r.outcome != passed || w.isSettled() {
 		g.lineLoss = r.outcome == delayed
 	}

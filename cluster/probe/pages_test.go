@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +25,7 @@ type webServer struct {
 	virtual.Host
 	*Prober
 	targets []steering.Target
+	standby *webServer // at standbyAddr
 
 	mu      sync.Mutex
 	status  int
@@ -66,13 +68,28 @@ func startWebServer(t *testing.T, names int, settings string, delay time.Duratio
 	}
 }
 
+const standbyAddr = "203.0.113.99"
+
+// addStandby gives the first name a second server, which works.
+func (s *webServer) addStandby() {
+	s.standby = &webServer{status: http.StatusOK}
+	second := s.targets[0]
+	second.ID, second.Addr = second.ID+1, netip.MustParseAddr(standbyAddr)
+	s.Assign(withURLs(append(slices.Clone(s.targets), second)))
+	time.Sleep(30 * time.Second)
+}
+
 func (s *webServer) locked(do func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	do()
 }
 
-func (s *webServer) DialContext(context.Context, string, string) (net.Conn, error) {
+func (s *webServer) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
+	if addr == standbyAddr+":80" {
+		return s.standby.DialContext(ctx, network, "")
+	}
+
 	repeated := false
 	s.locked(func() {
 		s.dials++
@@ -315,6 +332,7 @@ func TestRetryAfter(t *testing.T) {
 		{503, "600", 119, 121},
 	} {
 		onWebServer(t, 1, "", func(s *webServer) {
+			s.addStandby()
 			s.locked(func() { s.fields = "Retry-After: " + row.value + "\r\n" })
 			s.answer(row.status, 0, 6*time.Second)
 			if got := s.firstVote(); got != fmt.Sprint("down status ", row.status) {
@@ -332,6 +350,23 @@ func TestRetryAfter(t *testing.T) {
 			s.answer(http.StatusOK, 0, 20*time.Second)
 			if got := s.firstVote(); got != "up " {
 				t.Errorf("%v: the return is late: %q", row, got)
+			}
+		})
+	}
+}
+
+// Without a working standby, the limited server gets the clients, so its failure must show as soon as ever.
+func TestRetryAfterDelaysNoFailover(t *testing.T) {
+	for _, row := range []struct{ primary, standby int }{{429, 429}, {429, 500}, {500, 200}} {
+		onWebServer(t, 1, "", func(s *webServer) {
+			s.addStandby()
+			s.locked(func() { s.fields = "Retry-After: 3600\r\n" })
+			s.answer(http.StatusTooManyRequests, 0, time.Minute)
+
+			s.standby.answer(row.standby, 0, 0)
+			s.answer(row.primary, 0, 20*time.Second)
+			if pages, _ := s.answer(row.primary, 0, time.Minute); pages < 14 {
+				t.Errorf("%v: only %d requests in a minute", row, pages)
 			}
 		})
 	}

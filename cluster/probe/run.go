@@ -86,7 +86,7 @@ func (r *runner) loop(ctx context.Context) {
 			wait = min(wait, nextTick(clock+1)-clock)
 		}
 
-		// Lag matters only to running probes, so the meter need not wake a node that has none.
+		// No probe runs or is nearly due, so lag can spoil none, and the meter need not wake the node.
 		isIdle := r.budget.running == 0 && wait > lagTick
 		if isIdle {
 			lagTicks.Stop()

@@ -383,6 +383,8 @@ func (s *scheduler) evaluate(p probe, a reply, now time.Time) finishedProbe {
 	if e.result.failure.cause == steering.CauseRateLimit && w.pages != nil {
 		w.limited, w.pages.limited = now, now
 		w.pages.retryAt = now.Add(a.retryAfter)
+	} else if a.status != 0 && w.pages != nil {
+		w.pages.retryAt = time.Time{}
 	}
 	return e
 }
