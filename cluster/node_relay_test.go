@@ -71,6 +71,19 @@ func TestRelaysLastAsLongAsABrokenPath(t *testing.T) {
 	}
 }
 
+func TestRelaysEndAfterADeath(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := w.calmCluster(3)
+		nodes[2].kill()
+		for _, want := range []bool{true, false} {
+			time.Sleep(3 * time.Minute)
+			if got := nodes[0].facts.isRelaying(time.Now()); got != want {
+				w.Errorf("relaying is %v, want %v", got, want)
+			}
+		}
+	})
+}
+
 func TestSingleLossesDelayNoHeartbeat(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.calmCluster(2)

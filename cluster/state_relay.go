@@ -1,10 +1,17 @@
 package cluster
 
-import "time"
+import (
+	"time"
+
+	"leeward/internal/util"
+)
 
 // relayBeats is how long a node asks for relays after it has last missed a heartbeat, and how long such a request
 // holds, in heartbeats.
 const relayBeats = 5
+
+// awaitedBeats is how long a node asks for the heartbeats of a dead member, in heartbeats.
+const awaitedBeats = 300
 
 // relay decides when this node passes on heartbeats. In a calm cluster, these copies would be most of the gossip, and
 // nobody needs them.
@@ -22,10 +29,12 @@ type relay struct {
 	until                time.Time
 }
 
-// isOverdue reports whether the direct heartbeat of a member is missing. A member that leaves owes none.
+// isOverdue reports whether the direct heartbeat of a member is missing. A member that leaves owes none. Neither does
+// a dead one of which relays have long brought nothing: if it returns, it asks for them itself.
 func (p *peer) isOverdue(now time.Time, heartbeat time.Duration) bool {
 	grace := heartbeat / 8 // for jitter, and for the second copy
-	return !p.beat.Leaving && now.Sub(p.heardDirectly) > heartbeat+grace
+	isLongDead := !p.gone.IsZero() && now.Sub(util.Later(p.gone, p.heard)) > awaitedBeats*heartbeat
+	return !p.beat.Leaving && !isLongDead && now.Sub(p.heardDirectly) > heartbeat+grace
 }
 
 // reviewRelay looks for overdue heartbeats. It reports whether this node has only just begun to ask for relays. That
