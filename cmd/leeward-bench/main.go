@@ -50,7 +50,7 @@ So nothing leaves the host.
 
 Exit codes: 0 no limit was exceeded, even if goals were missed; 1 a limit was exceeded, or a server lost or refused
 queries, or answered wrongly; 2 wrong usage, or this host cannot run it or check all limits. With --peers, limits
-may stay unchecked.`,
+may stay unchecked, if there is a release to compare with.`,
 		Example: `  leeward-bench --list
   leeward-bench
   leeward-bench static steered --rounds 3 --seconds 1

@@ -70,7 +70,7 @@ func runBenchmarks(ctx context.Context, set settings, names []string, stdout, st
 		Peers: peers, Leeward: peer.Leeward(set.leeward), Release: release,
 		ServerCPUs: set.serverCPUs, LoadCPU: set.loadCPU, Database: set.database, Small: set.small, Dir: dir, Progress: stderr}
 	err = measure(ctx, bench, benchmarks, limits.All(), stdout)
-	if errors.Is(err, errUnchecked) && set.choosesPeers {
+	if errors.Is(err, errUnchecked) && set.choosesPeers && release != nil {
 		err = nil
 	}
 	if ctx.Err() != nil {
