@@ -193,6 +193,8 @@ type fileParser struct {
 	ttl        defaultTTL
 	owner      Name // owner of the last entry; "": none
 	badOwner   bool // the last owner was invalid
+
+	beginsOrigin bool // the next record is the first after an $INCLUDE with another origin
 }
 
 // defaultTTL is the TTL of records without one.
@@ -260,6 +262,12 @@ func (f *fileParser) parseRecord(e *entry) error {
 	case f.owner == "":
 		return at.fault("", "record without a name, and no earlier record to take it from")
 	}
+
+	if e.inheritsOwner && f.beginsOrigin && f.owner != f.origin {
+		f.warn(at, "this record has no name, so it belongs to %s from before the $INCLUDE: write @ for %s",
+			f.owner, f.origin)
+	}
+	f.beginsOrigin = false
 
 	h, words, err := f.parseHeader(e, words)
 	if err != nil {
@@ -485,7 +493,7 @@ func (f *fileParser) include(at filePosition, args []string) error {
 
 	sub := &fileParser{
 		collector: f.collector, file: shown, dir: path.Dir(rel), includedBy: append(slices.Clone(f.includedBy), shown),
-		origin: origin, ttl: f.ttl, owner: f.owner, badOwner: f.badOwner,
+		origin: origin, ttl: f.ttl, owner: f.owner, badOwner: f.badOwner, beginsOrigin: origin != f.origin,
 	}
 	sub.parseText(data)
 	return nil
@@ -512,6 +520,9 @@ const maxInclude = 8
 
 // generate parses the records of a $GENERATE, up to the first error.
 func (f *fileParser) generate(at filePosition, text string) error {
+	owner, badOwner := f.owner, f.badOwner // as in BIND, the next record does not continue a generated name
+	defer func() { f.owner, f.badOwner = owner, badOwner }()
+
 	g, err := newGenerator(text)
 	for known := len(f.faults); err == nil && len(f.faults) == known; {
 		var line string

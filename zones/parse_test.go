@@ -56,6 +56,8 @@ func TestForms(t *testing.T) {
 		{"the last TTL reaches into included files", rest + "$INCLUDE parts/hosts.inc\n", "one.z", "60"},
 		{"an included file can change the TTL for those it includes", rest + "$INCLUDE parts/hosts.inc\n", "three.lower.z", "5"},
 		{"the last owner comes back after an included file", rest + "www 60 TXT x\n$INCLUDE parts/hosts.inc\n 60 A 192.0.2.1", "www.z", "192.0.2.1"},
+		{"$GENERATE does not change the last owner",
+			rest + "www 60 TXT x\n$GENERATE 1-2 g$ 60 A 192.0.2.$\n 60 A 192.0.2.9", "www.z", "192.0.2.9"},
 		{"the last owner reaches into an included file",
 			rest + "www 60 TXT x\n$INCLUDE parts/nameless.inc", "www.z", "192.0.2.9"},
 		{"the origin of an included file does not change the last owner",

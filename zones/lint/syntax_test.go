@@ -100,3 +100,15 @@ func TestIncludedFileBeginsWithoutName(t *testing.T) {
 		t.Errorf("good: %t, findings: %q", good, said)
 	}
 }
+
+func TestIncludedOriginBeginsWithoutName(t *testing.T) {
+	file := zoneWith(t, "www TXT a\n$INCLUDE part shop")
+	if err := os.WriteFile(filepath.Join(filepath.Dir(file), "part"), []byte(" TXT b\n TXT c\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	said, _ := findingsOf(t, "example", file, time.Now())
+	if strings.Count(strings.Join(said, "\n"), "write @ for shop.example.") != 1 {
+		t.Errorf("findings: %q", said)
+	}
+}
