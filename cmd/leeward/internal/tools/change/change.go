@@ -150,6 +150,12 @@ func (h Host) Commit(p Plan) error {
 
 // check loads the configuration and the edited zones from a copy.
 func (h Host) check(p Plan) error {
+	others, err := p.bystanders()
+	if err != nil {
+		return err
+	}
+	p.Zones = slices.Concat(others, p.Zones) // the last text of a file counts
+
 	files := slices.Clone(p.Settings)
 	for _, z := range p.Zones {
 		files = append(files, z.files...)

@@ -81,6 +81,66 @@ type ZoneEdit struct {
 	expected []edit.Record // in the files afterwards; nil: the zone is new, or is deleted
 
 	patch, inverse []pdnsapi.RRset
+
+	isBystander bool // see Plan.bystanders
+}
+
+// bystanders returns the other zones that include an edited file, as edits that must change no record.
+func (p Plan) bystanders() (list []ZoneEdit, err error) {
+	included, planned := map[string]bool{}, map[zones.Name]bool{}
+	for _, e := range p.Zones {
+		planned[e.origin] = planned[e.origin] || e.path != ""
+		for _, f := range e.files {
+			if f.Changes() && f.Path != e.path {
+				included[resolved(f.Path)] = true
+			}
+		}
+	}
+	if len(included) == 0 {
+		return nil, nil
+	}
+
+	served, err := Server(p.Config).Zones("")
+	if err != nil {
+		return nil, err
+	}
+	isEdited := func(f File) bool { return included[resolved(f.Path)] }
+	for _, z := range util.Filter(served, func(z api.Zone) bool { return z.Source == "file" }) {
+		e, err := asBystander(z) // a zone that does not load must not block the others
+		if err == nil && !planned[e.origin] && slices.ContainsFunc(e.files, isEdited) {
+			list = append(list, e)
+		}
+	}
+	return list, nil
+}
+
+func asBystander(z api.Zone) (e ZoneEdit, err error) {
+	if e.origin, err = zones.ParseName(z.Origin); err != nil {
+		return e, err
+	}
+	if e.path, err = filepath.Abs(z.File); err != nil {
+		return e, err
+	}
+	file, err := edit.ReadZone(e.origin, e.path)
+	if err != nil {
+		return e, err
+	}
+
+	e.isBystander, e.expected = true, file.Records
+	err = e.addFiles(file.Texts)
+	return e, err
+}
+
+func (e *ZoneEdit) addFiles(texts map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		f, err := ReadFile(name)
+		if err != nil {
+			return err
+		}
+		f.Text = texts[name]
+		e.files = append(e.files, f)
+	}
+	return nil
 }
 
 // NewZone returns the edit that creates a zone file.
@@ -172,16 +232,8 @@ func (z *Zone) editFile(e *ZoneEdit, changes []edit.Change, how rewrite) (dynami
 	if err != nil {
 		return nil, fmt.Errorf("%w: edit it by hand", err)
 	}
-	for _, name := range slices.Sorted(maps.Keys(texts)) {
-		f, err := ReadFile(name)
-		if err != nil {
-			return nil, err
-		}
-		f.Text = texts[name]
-		e.files = append(e.files, f)
-	}
 	e.path, e.expected = path, edit.Apply(file.Records, inFile)
-	return dynamic, nil
+	return dynamic, e.addFiles(texts)
 }
 
 // addToPatch changes a record of an RRset. The others stay, including those that are disabled.
@@ -253,6 +305,10 @@ func (e ZoneEdit) check(checker check.Checker, root string) error {
 		return nil
 	}
 
+	if e.isBystander {
+		return e.checkUnchanged(root)
+	}
+
 	// The server loads some files that other servers refuse. Such a flaw is no reason against an edit that keeps it.
 	wasFlawed := func() bool { return !e.isWhole() && checker(e.origin, e.path).Error != "" }
 	if result := checker(e.origin, root+e.path); result.Error != "" && !wasFlawed() {
@@ -265,6 +321,14 @@ func (e ZoneEdit) check(checker check.Checker, root string) error {
 
 	if !maps.Equal(setOf(file.Records), setOf(e.expected)) {
 		return fmt.Errorf("the layout of %s would let other records change, too: edit it by hand", e.path)
+	}
+	return nil
+}
+
+func (e ZoneEdit) checkUnchanged(root string) error {
+	file, err := edit.ReadZone(e.origin, root+e.path)
+	if err != nil || !maps.Equal(setOf(file.Records), setOf(e.expected)) {
+		return fmt.Errorf("zone %s includes the same file, and would change, too: edit it by hand", e.origin.Bare())
 	}
 	return nil
 }
