@@ -124,12 +124,11 @@ func (h *httpCheck) redirectIn(r response) error {
 
 	from := *h.path
 	from.Scheme, from.Host = string(h.check.Type), h.check.Host
-	to, err := from.Parse(r.location)
+	to, err := web.Resolve(&from, r.location)
 	if err != nil {
 		return nil
 	}
 
-	to = web.InASCII(*to)
 	isPage := to.Scheme == "http" || to.Scheme == "https"
 	if !isPage || siteOf(to) != siteOf(web.InASCII(from)) {
 		return nil

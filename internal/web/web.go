@@ -2,8 +2,10 @@
 package web
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +13,27 @@ import (
 
 	"golang.org/x/net/idna"
 )
+
+var percent = regexp.MustCompile(`%([[:xdigit:]]{2})?`)
+
+// Resolve returns the URL to which a Location leads. Like a browser, it accepts a % that begins no escape.
+func Resolve(from *url.URL, location string) (*url.URL, error) {
+	to, err := from.Parse(location)
+	if err != nil {
+		to, err = from.Parse(percent.ReplaceAllStringFunc(location, escapeLonePercent))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return InASCII(*to), nil
+}
+
+func escapeLonePercent(text string) string {
+	if text == "%" {
+		return "%25"
+	}
+	return text
+}
 
 // InASCII returns a URL as a browser requests it: with xn--bcher-kva for the host bücher, and with escapes in the
 // query. Package url escapes only the path. An invalid host name stays as it is.
@@ -40,7 +63,7 @@ func RetryAfter(h http.Header) time.Duration {
 	if text == "" {
 		return 0
 	}
-	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
+	if seconds, err := strconv.ParseUint(text, 10, 31); !errors.Is(err, strconv.ErrSyntax) { // too large: the most
 		return time.Duration(seconds) * time.Second
 	}
 

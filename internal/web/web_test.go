@@ -28,6 +28,13 @@ func TestInASCII(t *testing.T) {
 	}
 }
 
+func TestResolveAcceptsLonePercent(t *testing.T) {
+	to, err := Resolve(&url.URL{Scheme: "http", Host: "a.test"}, "/50%-off%20now#100%")
+	if err != nil || to.RequestURI() != "/50%25-off%20now" {
+		t.Errorf("%v, %v", to, err)
+	}
+}
+
 func TestRetryAfter(t *testing.T) {
 	const date = "Sat, 28 Nov 2026 12:00:00 GMT"
 	for _, tt := range []struct {
