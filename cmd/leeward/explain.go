@@ -14,6 +14,7 @@ import (
 	"leeward/cmd/leeward/internal/admin"
 	"leeward/cmd/leeward/internal/output"
 	"leeward/dnsserver"
+	"leeward/zones"
 )
 
 func explainCommand() *cobra.Command {
@@ -38,7 +39,12 @@ If the client map does not know the subnet, the location of --resolver counts.`,
 		"`ADDR` of the resolver that sends the client subnet (default 127.0.0.1)")
 
 	send := func(c *admin.Client, args []string) (*dnsserver.Explanation, error) {
-		query := url.Values{"name": {args[0]}, "type": {qtype}, "client": {client}}
+		name, err := zones.ALabels(args[0])
+		if err != nil {
+			return nil, err
+		}
+
+		query := url.Values{"name": {name}, "type": {qtype}, "client": {client}}
 		if resolver != "" {
 			query.Set("resolver", resolver)
 		}
