@@ -18,6 +18,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -91,6 +92,10 @@ func (e *event) drops(f flow, s *setup) bool {
 		return false
 	}
 
+	if e.kind == "mute" { // only gossip is lost, and only on its way to the node other
+		return f.from == e.on && f.to == e.other && f.port == gossipPort
+	}
+
 	touches := f.from == e.on || f.to == e.on
 	if (f.from == e.other || f.to == e.other) && e.kind != "path" && e.kind != "oneway" && e.kind != "edge" {
 		return false
@@ -146,6 +151,7 @@ type network struct {
 	workers map[string]chan struct{} // by server: an entry for each busy worker
 
 	certificate func() tls.Certificate // of all web servers
+	gossiped    atomic.Int64           // octets that the nodes have sent each other over UDP
 
 	mu      sync.Mutex
 	faults  []*event
@@ -551,6 +557,7 @@ func (p *port) WriteMsgUDPAddrPort(b, _ []byte, to netip.AddrPort) (int, int, er
 		return 0, 0, syscall.ENETUNREACH
 	}
 
+	p.gossiped.Add(int64(len(b)))
 	if peer := p.portOf(f.to); peer != nil && !p.isKilled() && p.carries(f) {
 		sent := packet{slices.Clone(b), netip.AddrPortFrom(addrOf(f.from, f.ipv6), gossipPort)}
 		time.AfterFunc(p.setup.latencyOf(f)+f.jitter()+time.Duration(len(b))*time.Microsecond, func() {
