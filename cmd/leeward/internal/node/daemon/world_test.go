@@ -32,6 +32,8 @@ import (
 //	world_everyday_test.go  deploys, backups and outages with the settings that init writes
 //	world_refusals_test.go  what is said about a server that refuses the probes, or that only one node misses
 //	world_reuse_test.go     reused verdicts must equal new ones
+//	world_relay_test.go     little gossip while all is calm, and fresh votes around a cut path
+//	world_cities_test.go    the colos of the test scripts, for stories that mostly wait
 //	world_edits_test.go     other stories: two nodes are edited through deaths, cuts and recoveries
 
 var (
