@@ -20,7 +20,7 @@ jobs:
           - tools external_dns kubernetes scripts kubernetes_script
           - worlds
           - tools race
-          - tools laboratory greedy_customer packages
+          - tools calm_cluster laboratory greedy_customer packages
           - tools compose container
           - fuzz_programs fuzz
     runs-on: ubuntu-latest
