@@ -234,6 +234,8 @@ func parseCheckURL(text string) (*url.URL, error) {
 
 	port, portErr := strconv.ParseUint(u.Port(), 10, 16)
 	web, bare := u.Scheme == "http" || u.Scheme == "https", strings.Trim(u.Path, "/")+u.RawQuery == ""
+	isBadPort := portErr != nil || port == 0
+	hasOnlyPort, hasNothing := bare && u.Port() != "", bare && u.Port() == ""
 	switch schemes := []string{"http", "https", "tcp", "icmp"}; {
 	case !slices.Contains(schemes, u.Scheme):
 		return nil, fmt.Errorf("unknown scheme %q%s", util.Cut(u.Scheme), util.Hint(u.Scheme, schemes))
@@ -241,11 +243,11 @@ func parseCheckURL(text string) (*url.URL, error) {
 		return nil, errors.New("a zone is public, so the URL must not have a password: use a named check with headers")
 	case strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' || r == '#' || r == '"' }):
 		return nil, errors.New(`write spaces, # and " in the URL with %, as in %20, and host names in ASCII`)
-	case u.Port() != "" && (portErr != nil || port == 0):
+	case u.Port() != "" && isBadPort:
 		return nil, errors.New("the port must be a number from 1 to 65535")
-	case u.Scheme == "tcp" && (u.Port() == "" || !bare):
+	case u.Scheme == "tcp" && !hasOnlyPort:
 		return nil, errors.New("must have a port, and no path (example: tcp://:5432)")
-	case u.Scheme == "icmp" && (u.Port() != "" || !bare):
+	case u.Scheme == "icmp" && !hasNothing:
 		return nil, errors.New("must have no port and no path: write icmp://")
 	case !web:
 		return &url.URL{Scheme: u.Scheme, Host: strings.TrimSuffix(":"+u.Port(), ":")}, nil

@@ -124,7 +124,9 @@ func (f *Follower) list(node string, members []cluster.Member, now *Zones) trans
 
 // canAsk reports whether a member is another node, and has told how to fetch its zones. Streams need no address for queries.
 func (f *Follower) canAsk(m cluster.Member) bool {
-	return m.Name != f.opts.Node && (len(m.DNS) > 0 || m.Version != "" && !m.Lacks(release.ZoneStreams))
+	hasStreams := m.Version != "" && !m.Lacks(release.ZoneStreams)
+	isReachable := len(m.DNS) > 0 || hasStreams
+	return m.Name != f.opts.Node && isReachable
 }
 
 // primariesOf returns the ways to fetch zones from a member: a stream of the cluster or, if it runs an earlier release,
