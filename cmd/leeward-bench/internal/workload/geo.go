@@ -42,7 +42,8 @@ func Database(path string, networks int) error {
 
 // TinyDatabase writes a database with one network of each family. So a node needs no built-in map, and starts at once.
 func TinyDatabase(path string) error {
-	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "GeoLite2-Country"})
+	const built = 1 // not the present time, because all nodes need the same file
+	tree, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "GeoLite2-Country", BuildEpoch: built})
 	if err != nil {
 		return err
 	}
