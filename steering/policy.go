@@ -235,7 +235,7 @@ type urlCheck struct {
 	options string  // the end of its name
 }
 
-// checkFor returns the name of the policy's check for a steered name. For that of a URL, see checkOptions.
+// checkFor returns the name of the policy's check for a steered name. For URL checks, see checkOptions.
 func (p *Policy) checkFor(name string) string {
 	c := p.byURL
 	if c == nil {

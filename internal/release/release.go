@@ -66,7 +66,7 @@ func Name(number int) string { return names[number] }
 // Of returns the number of the release whose features a node has.
 //
 //	its version    it has announced    release
-//	0.1 to 0.6     -                   that of the version
+//	0.1 to 0.6     -                   the one that its version names
 //	any other      a number            that number, which may be above Latest
 //	any other      nothing yet: 0      the first that announces
 func Of(version string, announced int) int {

@@ -65,7 +65,7 @@ func (g goBenchmark) measure(ctx context.Context, b *Bench) (rounds goRounds, er
 	return rounds, err
 }
 
-// sources returns the current directory, and then that of the release's source, if there is one.
+// sources returns the current directory, followed by the release's source directory if there is one.
 func (b *Bench) sources(ctx context.Context) []string {
 	if b.Release == nil {
 		return []string{"."}
