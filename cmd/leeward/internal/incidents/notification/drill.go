@@ -41,7 +41,8 @@ func (s *Sender) skipDrills(incidents []api.Incident, sent history, now time.Tim
 			continue
 		}
 		note(n.key())
-		if n.incident.Effect != nil {
+		if !n.ended {
+			i.Effect = &api.Effect{Level: api.EffectMaintenance} // this node may not have applied the drain yet
 			note(sent.nextLevelKey(i))
 		}
 	}

@@ -34,40 +34,86 @@ func TestDrillsAreSkipped(t *testing.T) {
 	}
 }
 
-// messagesOfDrain returns the state and the level of each message about a drain.
-func messagesOfDrain(t *testing.T, reason, failure string, delay time.Duration) (got []string) {
+// A node may hear of the incident before it applies the drain, and the drain expires before the incident ends.
+func TestDrillIsSkippedWhileItHasNoEffect(t *testing.T) {
+	ok, drained := &api.Effect{Level: api.EffectOK}, &api.Effect{Level: api.EffectMaintenance}
+	for name, effects := range map[string][]*api.Effect{
+		"the drain applies late": {ok, drained},
+		"the zone loads late":    {nil, drained},
+		"the incident ends late": {drained, ok},
+	} {
+		for _, delay := range []time.Duration{0, 20 * time.Second} {
+			var p *phone
+			synctest.Test(t, func(t *testing.T) {
+				p = newPhone(delay)
+				i := drainIncident(api.DrillReason)
+				for _, effect := range effects {
+					i.Effect = effect
+					p.watch(t, i)
+				}
+			})
+
+			if len(p.got) > 0 {
+				t.Errorf("%s, delay %s: got %q", name, delay, p.got)
+			}
+			if noted := p.sender.history().lastLevel("d").level; noted != api.EffectMaintenance {
+				t.Errorf("%s, delay %s: older nodes find the level %q", name, delay, noted)
+			}
+		}
+	}
+}
+
+// phone is a target with its sender.
+type phone struct {
+	world  *world
+	sender *Sender
+	got    []string // the state and the level of each message
+}
+
+func newPhone(delay time.Duration) *phone {
 	w := &world{}
+	p := &phone{world: w}
 	o := w.options("ns1")
 	o.Pace = DefaultPace()
 	o.Parts = func(i api.Incident) []Part { return []Part{{Since: i.Start, Fails: true}} }
 	o.MostFailures = func(i api.Incident) int { return i.Failures }
 	send := func(_ context.Context, m Message) error {
-		got = append(got, m.state()+" "+m.effect().Level)
+		p.got = append(p.got, m.state()+" "+m.effect().Level)
 		return nil
 	}
-	sender := NewSender(Target{ID: "t", Send: send, Delay: delay}, o)
-	lasts := func(i api.Incident) {
-		w.set(i)
-		for range 60 {
-			sender.sendDue(t.Context())
-			time.Sleep(time.Second)
-		}
-	}
+	p.sender = NewSender(Target{ID: "t", Send: send, Delay: delay}, o)
+	return p
+}
 
-	i := api.Incident{
+// watch lets the sender see an incident for a minute.
+func (p *phone) watch(t *testing.T, i api.Incident) {
+	p.world.set(i)
+	for range 60 {
+		p.sender.sendDue(t.Context())
+		time.Sleep(time.Second)
+	}
+}
+
+func drainIncident(reason string) api.Incident {
+	return api.Incident{
 		ID:     "d",
 		Start:  time.Now(),
 		Cause:  api.Cause{Kind: "operator", Name: "address:192.0.2.10"},
 		Effect: &api.Effect{Level: api.EffectMaintenance},
 		Events: []api.IncidentEvent{{Kind: string(incident.Override), To: incident.Drained, Reason: reason}},
 	}
-	lasts(i)
+}
+
+// messagesOfDrain returns the state and the level of each message about a drain.
+func messagesOfDrain(t *testing.T, reason, failure string, delay time.Duration) []string {
+	p, i := newPhone(delay), drainIncident(reason)
+	p.watch(t, i)
 	if failure != "" {
 		i.Effect = &api.Effect{Level: failure}
 		i.Events = append(i.Events, api.IncidentEvent{Kind: string(incident.Verdict), To: "down", At: time.Now()})
-		lasts(i)
+		p.watch(t, i)
 	}
 	i.Effect = nil
-	lasts(endIncident(i))
-	return got
+	p.watch(t, endIncident(i))
+	return p.got
 }

@@ -233,6 +233,9 @@ func (s *Sender) sendDue(ctx context.Context) (wait time.Duration) {
 // due returns the notification to send for one of the incidents, if any.
 func (s *Sender) due(incidents []api.Incident, at int, now time.Time, sent history) (notification, bool) {
 	i := incidents[at]
+	if isHarmlessDrill(i, sent) {
+		return notification{}, false
+	}
 	if s.damper != nil {
 		return s.damper.choose(i, incidents, now, sent)
 	}
