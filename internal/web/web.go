@@ -18,6 +18,7 @@ var percent = regexp.MustCompile(`%([[:xdigit:]]{2})?`)
 
 // Resolve returns the URL to which a Location leads. Like a browser, it accepts a % that begins no escape.
 func Resolve(from *url.URL, location string) (*url.URL, error) {
+	location = escape(location) // otherwise package url would encode the path again, and turn %2F into a slash
 	to, err := from.Parse(location)
 	if err != nil {
 		to, err = from.Parse(percent.ReplaceAllStringFunc(location, escapeLonePercent))
@@ -44,16 +45,21 @@ func InASCII(u url.URL) *url.URL {
 		u.Host = strings.Replace(u.Host, name, ascii, 1)
 	}
 
-	var query strings.Builder
-	for i, c := range []byte(u.RawQuery) {
+	u.RawQuery = escape(u.RawQuery)
+	return &u
+}
+
+// escape percent-encodes spaces, and octets outside ASCII.
+func escape(text string) string {
+	var escaped strings.Builder
+	for i, c := range []byte(text) {
 		if c == ' ' || c >= utf8.RuneSelf {
-			query.WriteString(url.PathEscape(u.RawQuery[i : i+1]))
+			escaped.WriteString(url.PathEscape(text[i : i+1]))
 		} else {
-			query.WriteByte(c)
+			escaped.WriteByte(c)
 		}
 	}
-	u.RawQuery = query.String()
-	return &u
+	return escaped.String()
 }
 
 // RetryAfter returns the pause that a server asks for, in seconds or as a date (RFC 9110, section 10.2.3). It compares

@@ -35,6 +35,13 @@ func TestResolveAcceptsLonePercent(t *testing.T) {
 	}
 }
 
+func TestResolveKeepsEscapedSlash(t *testing.T) {
+	to, err := Resolve(&url.URL{Scheme: "http", Host: "a.test"}, "//bücher.test/ü%2Fa b")
+	if err != nil || to.String() != "http://xn--bcher-kva.test/%C3%BC%2Fa%20b" {
+		t.Errorf("%v, %v", to, err)
+	}
+}
+
 func TestRetryAfter(t *testing.T) {
 	const date = "Sat, 28 Nov 2026 12:00:00 GMT"
 	for _, tt := range []struct {

@@ -96,7 +96,12 @@ func transportTo(addr netip.Addr) *http.Transport {
 }
 
 func stayOnSite(next *http.Request, via []*http.Request) error {
-	next.URL = web.InASCII(*next.URL)
+	to, err := web.Resolve(via[len(via)-1].URL, next.Response.Header.Get("Location"))
+	if err != nil {
+		return err
+	}
+	next.URL = to
+
 	host, first := strings.ToLower(next.URL.Hostname()), web.InASCII(*via[0].URL).Hostname()
 	isOnSite := host == first || host == "www."+first
 	if !isOnSite || via[0].Host == unknownHost {
