@@ -83,7 +83,7 @@ func TestManager(t *testing.T) {
 	await("STATUS=answering from .*")
 	next := v.upgrade()
 	await(systemd.MainProcess(next))
-	await("READY=1")
+	await("READY=1\nWATCHDOG=1") // at once, or a series of upgrades would send none
 	await("WATCHDOG=1")
 	s.await("the former process ends", func() bool { return hasEnded(pid) })
 

@@ -207,7 +207,8 @@ func (d *Daemon) serve(ctx context.Context, started func()) error {
 	close(d.ready)
 	d.readiness.Check()
 
-	reportReady := func() { d.opts.Manager.Tell("READY=1", systemd.Status("%s", d.summary())) }
+	// The watchdog's time runs on during an upgrade, and this process may be replaced before its first regular report.
+	reportReady := func() { d.opts.Manager.Tell("READY=1", "WATCHDOG=1", systemd.Status("%s", d.summary())) }
 	if former != nil {
 		go d.takeOver(ctx, reportReady)
 	}
