@@ -242,7 +242,7 @@ func parseCheckURL(text string) (*url.URL, error) {
 	case u.User != nil:
 		return nil, errors.New("a zone is public, so the URL must not have a password: use a named check with headers")
 	case strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' || r == '#' || r == '"' }):
-		return nil, errors.New(`write spaces, # and " in the URL with %, as in %20, and host names in ASCII`)
+		return nil, errors.New(`write spaces, # and " in the URL with %, as in %20, and host names in ASCII (xn--…)`)
 	case u.Port() != "" && isBadPort:
 		return nil, errors.New("the port must be a number from 1 to 65535")
 	case u.Scheme == "tcp" && !hasOnlyPort:

@@ -271,7 +271,8 @@ func redirectPoints(targets []steering.Target) []api.WeakPoint {
 		Kind:    trouble.Redirect,
 		Subject: "redirect",
 		Text:    "probes get only a redirect from " + few(addrs) + ", so no client moves if the site behind it fails",
-		Do: "add redirects=follow to a policy with a URL as its check, or check the page that the redirect leads to. " +
+		Do: "check the page that the redirect leads to, or add redirects=follow to a policy with a URL as its check " +
+			"if that page is on the same site. " +
 			"If it leads to an error page on another host, add expect=. " +
 			"If the site only redirects, see docs/reference/weak-points.md",
 	}}
