@@ -52,9 +52,24 @@ func agree(t *testing.T, data []byte) {
 	spans := readSpans(t, data, n)
 	t.Logf("%d networks and gaps", len(spans))
 	d := rand.New(rand.NewPCG(1, 1))
+	joined := joinNeighbours(spans)
 	for range 1000 {
-		checkSpan(t, ordersOf(m, n), spans, spans[d.IntN(len(spans))])
+		checkSpan(t, ordersOf(m, n), joined, spans[d.IntN(len(spans))])
 	}
+}
+
+// joinNeighbours joins adjacent spans with the same order. A scan of the result finds the same, but much sooner.
+func joinNeighbours(spans []span) []span {
+	joined := []span{spans[0]}
+	for _, s := range spans[1:] {
+		previous := &joined[len(joined)-1]
+		if previous.order == s.order && previous.last.next() == s.first {
+			previous.last = s.last
+		} else {
+			joined = append(joined, s)
+		}
+	}
+	return joined
 }
 
 // ordersOf returns a function that looks up the order of colos of an address, and the scope.
@@ -135,8 +150,11 @@ func (n number) addr(is4 bool) netip.Addr {
 	return netip.AddrFrom16(b)
 }
 
-func (n number) compare(m number) int {
-	return cmp.Or(cmp.Compare(n.hi, m.hi), cmp.Compare(n.lo, m.lo))
+func (n number) less(m number) bool {
+	if n.hi != m.hi {
+		return n.hi < m.hi
+	}
+	return n.lo < m.lo
 }
 
 func (n number) next() number {
@@ -180,7 +198,7 @@ func withGaps(spans []span, unknown string) (all []span) {
 	}
 	at, end := numberOf(everything.Addr()), numberOf(lastOf(everything))
 	for _, s := range spans {
-		if at.compare(s.first) < 0 {
+		if at.less(s.first) {
 			gap := number{s.first.hi, s.first.lo - 1}
 			if s.first.lo == 0 {
 				gap.hi--
@@ -190,7 +208,7 @@ func withGaps(spans []span, unknown string) (all []span) {
 		all = append(all, s)
 		at = s.last.next()
 	}
-	if at.compare(end) <= 0 && at != (number{}) {
+	if !end.less(at) && at != (number{}) {
 		all = append(all, span{at, end, is4, unknown})
 	}
 	return all
@@ -240,7 +258,7 @@ func checkSpan(t *testing.T, of func(netip.Addr) (string, int), spans []span, s 
 func otherSpan(spans []span, p netip.Prefix, order string) (span, bool) {
 	first, last := numberOf(p.Addr()), numberOf(lastOf(p))
 	for _, s := range spans {
-		if s.last.compare(first) >= 0 && s.first.compare(last) <= 0 && s.order != order {
+		if !s.last.less(first) && !last.less(s.first) && s.order != order {
 			return s, true
 		}
 	}
