@@ -41,6 +41,7 @@ type responder struct {
 	chose        bool          // an answer was chosen by health
 	manual       bool          // for a name with return=manual
 	stale        bool          // a choice depends on a verdict without fresh votes
+	needsSample  bool          // the answer is not counted by region yet; see regionSample
 	closedTTL    uint32        // TTL in seconds of an empty answer that a policy causes; otherwise 0
 	reason       extendedError // why the response is an error
 

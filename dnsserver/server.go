@@ -139,6 +139,9 @@ func (s *Server) answerNow(
 	if rcode == rcodeNoError {
 		rcode = batch.prepared.respond(&a, published)
 	}
+	if a.needsSample {
+		batch.regions.add(&a)
+	}
 	if a.unready != nil && a.view.Missed != nil && a.query.qtype != typeSOA {
 		a.view.Missed(a.unready.Origin())
 	}
@@ -330,6 +333,7 @@ type batchState struct {
 	zoneCell zoneCell    // of that zone
 
 	queries, responses, limited, ofZone pendingCount
+	regions                             regionSample
 }
 
 // timeOf returns the time of the batch on the clock of a rate limiter.
@@ -346,6 +350,7 @@ func (b *batchState) end() {
 	b.responses.flush()
 	b.limited.flush()
 	b.ofZone.flush()
+	b.regions.flush()
 }
 
 // pendingCount collects additions to a counter, until another counter is needed.

@@ -385,7 +385,7 @@ func (t *answerTable) copyChoice(a *responder, at int, region *steering.Region, 
 	}
 }
 
-// countCopy counts a steered answer that was copied. region is the client's region, or nil if not looked up yet.
+// countCopy counts a steered answer that was copied. region is the client's region, or nil if the answer did not need it.
 func (a *responder) countCopy(cells []answerCells, region *steering.Region) {
 	view := a.view
 	for _, c := range cells {
@@ -393,8 +393,9 @@ func (a *responder) countCopy(cells []answerCells, region *steering.Region) {
 		view.Given.count(c.given, 1)
 	}
 
-	if view.Asked != nil && region == nil {
-		region, _ = a.clientRegion()
+	if region == nil {
+		a.needsSample = true
+		return
 	}
 	view.Asked.add(region, 1)
 }

@@ -122,6 +122,9 @@ func (t *Tally) Count(colo steering.ColoIndex, row steering.Row) uint64 {
 }
 
 // Asked counts the steered answers by the region of the client. A nil Asked counts nothing.
+//
+// If several queries over UDP arrive at once, and their answers do not depend on the region, they may all count for
+// the region of one of them, drawn at random.
 type Asked struct {
 	counts []atomic.Uint64
 	recent atomic.Pointer[[]float64] // see SetRecent
