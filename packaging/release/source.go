@@ -142,6 +142,9 @@ func (s *source) commonFiles() ([]file, error) {
 	for _, name := range append(pages, "LICENSE", "NOTICE") {
 		files = append(files, file{name: name, path: filepath.Join(s.files(), name)})
 	}
+	for _, name := range []string{"prometheus/leeward.rules.yml", "grafana/leeward.json"} {
+		files = append(files, file{name: name, path: filepath.Join(s.files(), "packaging", name)})
+	}
 	for _, dir := range []string{"docs", "examples", "packaging/systemd", "packaging/etc"} {
 		more, err := filesBelow(filepath.Join(s.files(), dir), filepath.Base(dir)+"/")
 		if err != nil {
