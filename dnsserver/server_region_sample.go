@@ -10,7 +10,7 @@ import (
 // failover. Looking up each region only to count it would be the slowest step of such an answer.
 //
 // So one of the clients is drawn, and its region gets the count of all. The sum is exact, and each region gets its
-// share on average. A server with time to spare has one query in a batch, and so counts each region exactly.
+// share on average. A server with time to spare usually has one query in a batch, which is counted exactly.
 type regionSample struct {
 	asked   *Asked
 	region  *steering.Region // of the client that is drawn so far

@@ -19,6 +19,7 @@ const (
 	halfLife = 15 * time.Minute
 
 	// enough is the weight from which shares are used. Chance then changes a share by less than 7 points.
+	// It is more if the answers came in a few bursts from several regions: see dnsserver.Asked.
 	enough = 200
 
 	forgetAfter = 20 * halfLife
