@@ -229,7 +229,14 @@ func (m *Monitor) followTrouble(seen map[[2]string]bool) map[[2]string]bool {
 }
 
 // Prompt asks for a test of what leads to a name, and of the sites at or below it.
-func (m *Monitor) Prompt(name string) {
+func (m *Monitor) Prompt(name string) { m.prompt(name, promptRest) }
+
+// Retest is like Prompt, but for a way that is known to have changed. The test does not wait, because the status and
+// notifications tell the old result until then.
+func (m *Monitor) Retest(name string) { m.prompt(name, 0) }
+
+// prompt schedules these tests. rest is the least time between two tests of one subject.
+func (m *Monitor) prompt(name string, rest time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.zones == nil {
@@ -244,8 +251,8 @@ func (m *Monitor) Prompt(name string) {
 	}
 
 	for _, s := range subjects {
-		if a := m.schedule[s]; a != nil && !m.customers[s] && a.last.Add(promptRest).Before(a.due) {
-			a.due = a.last.Add(promptRest)
+		if a := m.schedule[s]; a != nil && !m.customers[s] && a.last.Add(rest).Before(a.due) {
+			a.due = a.last.Add(rest)
 			a.fresh = true
 		}
 	}

@@ -384,6 +384,29 @@ func TestWorldsAskSecondaryOfDelegation(t *testing.T) {
 	}
 }
 
+// The set-up finds the new CNAME just after a test has seen the old record. The primary fails before the next one.
+func TestWorldKnowsAtOnceThatSiteIsLive(t *testing.T) {
+	testenv.Long(t)
+	atOldServer := func(w *world) { w.network.hoster.edit(`^www.*`, "www A 100.70.0.10") }
+	atHoster(t, atOldServer, func(w *world) {
+		retest := func() {
+			for _, host := range letters("ab") {
+				w.nodes[host].daemon.delegations.Retest("www.example.com.")
+			}
+			w.expectMessages(5 * time.Second)
+		}
+		retest()
+		w.expectStatus("does not lead to Leeward", true)
+
+		w.network.hoster.edit("^$", "")
+		retest()
+		w.expectStatus("www.example.com is up", true)
+
+		w.network.set(&event{kind: "error", on: "a"}, true)
+		w.expectMessages(time.Minute, "^incident.open www.example.com is up, now on the standby")
+	})
+}
+
 // The incident starts a test, so its message knows what clients really get.
 func TestWorldSaysUpOnlyIfNameLeadsHere(t *testing.T) {
 	testenv.Long(t)
