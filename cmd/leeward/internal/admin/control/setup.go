@@ -181,8 +181,8 @@ func (c *Guide) FollowSetup(ctx context.Context) error {
 		c.step.Store(step)
 		if step.kind == stepLive {
 			_, site, target := siteOf(c.Zones.Served())
-			c.Delegations.Retest(site)
-			c.Delegations.Retest(target)
+			c.Delegations.ExpectLive(site)
+			c.Delegations.ExpectLive(target)
 			enter(state.Done)
 			time.AfterFunc(10*time.Minute, func() { c.step.Store(setupStep{}) })
 		}

@@ -231,12 +231,12 @@ func (m *Monitor) followTrouble(seen map[[2]string]bool) map[[2]string]bool {
 // Prompt asks for a test of what leads to a name, and of the sites at or below it.
 func (m *Monitor) Prompt(name string) { m.prompt(name, promptRest) }
 
-// Retest is like Prompt, but for a way that is known to have changed. The test does not wait, because the status and
-// notifications tell the old result until then.
-func (m *Monitor) Retest(name string) { m.prompt(name, 0) }
+// ExpectLive is like Prompt, for a name that the set-up has just found live. A subject whose last result says otherwise
+// is tested at once, because the status and notifications tell that result until then.
+func (m *Monitor) ExpectLive(name string) { m.prompt(name, 0) }
 
-// prompt schedules these tests. rest is the least time between two tests of one subject.
-func (m *Monitor) prompt(name string, rest time.Duration) {
+// prompt schedules these tests. restIfNotLive replaces promptRest for a subject that its last test did not find live.
+func (m *Monitor) prompt(name string, restIfNotLive time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.zones == nil {
@@ -251,6 +251,10 @@ func (m *Monitor) prompt(name string, rest time.Duration) {
 	}
 
 	for _, s := range subjects {
+		rest := promptRest
+		if last := m.results[s]; last != nil && !last.live {
+			rest = restIfNotLive
+		}
 		if a := m.schedule[s]; a != nil && !m.customers[s] && a.last.Add(rest).Before(a.due) {
 			a.due = a.last.Add(rest)
 			a.fresh = true

@@ -391,7 +391,7 @@ func TestWorldKnowsAtOnceThatSiteIsLive(t *testing.T) {
 	atHoster(t, atOldServer, func(w *world) {
 		retest := func() {
 			for _, host := range letters("ab") {
-				w.nodes[host].daemon.delegations.Retest("www.example.com.")
+				w.nodes[host].daemon.delegations.ExpectLive("www.example.com.")
 			}
 			w.expectMessages(5 * time.Second)
 		}
