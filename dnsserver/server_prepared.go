@@ -385,7 +385,7 @@ func (t *answerTable) copyChoice(a *responder, at int, region *steering.Region, 
 	}
 }
 
-// countCopy counts a steered answer that was copied. region is that of the client, or nil if it was not needed.
+// countCopy counts a steered answer that was copied. region is nil if the answer does not depend on it.
 func (a *responder) countCopy(cells []answerCells, region *steering.Region) {
 	view := a.view
 	for _, c := range cells {
