@@ -229,17 +229,37 @@ func TestReceiveRefuses(t *testing.T) {
 	}
 }
 
+// lateTrialPacket has a cut that is in the second half of its trial.
+func lateTrialPacket(t testing.TB) []byte {
+	confirmed := instantOf(epoch.Add(-Lifetime - trialTime/2))
+	cut := decision{
+		subject:   subject{owner(as(1)), topic{kind: kindScript}},
+		since:     confirmed,
+		confirmed: confirmed,
+		finding:   finding{source: NEL},
+	}
+
+	table := newTable(t)
+	table.heard[cut.subject] = cut
+	return table.Packets(judgeAt(table, nil, epoch), 1200, epoch)[0]
+}
+
 // Whatever a node accepts, it can judge and pass on.
 func FuzzReceive(f *testing.F) {
 	f.Add(samplePacket(f))
+	f.Add(lateTrialPacket(f))
 	network := newNetwork(f, "ams", "fra", "lon")
 	f.Fuzz(func(t *testing.T, packet []byte) {
 		first, next := NewTable(Options{Network: network}), NewTable(Options{Network: network})
 		_ = first.Receive("a", packet, epoch)
 		v := Judge(Facts{Table: first, MaxShare: 0.5, Ramp: time.Minute, Now: epoch})
-		for _, d := range v.Detours().Networks {
+		for client, d := range v.Detours().Networks {
 			for _, a := range d.Avoided {
-				if int(a.Uplink) > lon || a.Back >= steering.Slices {
+				// A cut outlasts the return of all slices only if they have returned for its trial.
+				cut := subject{owner(client), topic{kindScript, 0, uint16(a.Uplink)}}
+				isTried := func(e decision) bool { return e.subject == cut && e.reachedTrial(instantOf(epoch)) }
+				isWholeTrial := a.Back == steering.Slices && slices.ContainsFunc(v.decisions, isTried)
+				if int(a.Uplink) > lon || a.Back >= steering.Slices && !isWholeTrial {
 					t.Errorf("invalid detour %v", d)
 				}
 			}
