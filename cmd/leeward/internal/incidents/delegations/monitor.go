@@ -85,6 +85,14 @@ type appointment struct {
 	due, last time.Time
 	fresh     bool // it must use no earlier answers
 	suspect   bool // the last test has found that an outage begins or ends
+	wentLive  bool // the set-up has found it live since the last test began
+}
+
+// hasten makes the test due after a rest from the last one, unless it is due earlier.
+func (a *appointment) hasten(rest time.Duration) {
+	if due := a.last.Add(rest); due.Before(a.due) {
+		a.due, a.fresh = due, true
+	}
 }
 
 // NewMonitor returns a monitor that knows which names have been live. It starts nothing.
@@ -229,18 +237,33 @@ func (m *Monitor) followTrouble(seen map[[2]string]bool) map[[2]string]bool {
 }
 
 // Prompt asks for a test of what leads to a name, and of the sites at or below it.
-func (m *Monitor) Prompt(name string) { m.prompt(name, promptRest) }
+func (m *Monitor) Prompt(name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.subjectsFor(name) {
+		m.schedule[s].hasten(promptRest)
+	}
+}
 
 // ExpectLive is like Prompt, for a name that the set-up has just found live. A subject whose last result says otherwise
 // is tested at once, because the status and notifications tell that result until then.
-func (m *Monitor) ExpectLive(name string) { m.prompt(name, 0) }
-
-// prompt schedules these tests. restIfNotLive replaces promptRest for a subject that its last test did not find live.
-func (m *Monitor) prompt(name string, restIfNotLive time.Duration) {
+func (m *Monitor) ExpectLive(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	for _, s := range m.subjectsFor(name) {
+		rest := promptRest
+		if last := m.results[s]; last != nil && !last.live {
+			rest = 0
+		}
+		m.schedule[s].hasten(rest)
+		m.schedule[s].wentLive = true
+	}
+}
+
+// subjectsFor returns the scheduled subjects of the operator that a name concerns. The caller has the lock.
+func (m *Monitor) subjectsFor(name string) []subject {
 	if m.zones == nil {
-		return
+		return nil
 	}
 
 	subjects, steered := []subject{m.zoneOf(name)}, wire(name)
@@ -249,17 +272,7 @@ func (m *Monitor) prompt(name string, restIfNotLive time.Duration) {
 			subjects = append(subjects, subject{site, true})
 		}
 	}
-
-	for _, s := range subjects {
-		rest := promptRest
-		if last := m.results[s]; last != nil && !last.live {
-			rest = restIfNotLive
-		}
-		if a := m.schedule[s]; a != nil && !m.customers[s] && a.last.Add(rest).Before(a.due) {
-			a.due = a.last.Add(rest)
-			a.fresh = true
-		}
-	}
+	return util.Filter(subjects, func(s subject) bool { return m.schedule[s] != nil && !m.customers[s] })
 }
 
 func (m *Monitor) runLane(ctx context.Context, l lane) {
@@ -293,6 +306,7 @@ func (m *Monitor) next(l lane) (_ subject, _ *plan, fresh bool) {
 	if best.appointment == nil {
 		return subject{}, nil, false
 	}
+	best.wentLive = false
 	return first, m.plan, best.fresh
 }
 
@@ -348,6 +362,7 @@ func (m *Monitor) wasRight(host string) bool {
 // record stores a result, and schedules the next test. The first matching row applies:
 //
 //	the test has found                                                  the result    next test
+//	nothing live, but the set-up has since the test began               stays         at once
 //	nothing                                                             stays         soon, if steered and needed
 //	that an outage of the operator begins or ends, for the first time   stays         after confirmAfter
 //	a DNS hoster that may be about to follow a failover                 changes       after confirmAfter
@@ -358,6 +373,10 @@ func (m *Monitor) record(s subject, r *result) {
 	defer m.mu.Unlock()
 	a := m.schedule[s]
 	if a == nil {
+		return
+	}
+	if a.wentLive && !r.live {
+		a.due, a.fresh = time.Time{}, true
 		return
 	}
 
