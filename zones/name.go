@@ -197,8 +197,7 @@ func (n Name) equalFold(other Name) bool {
 // countLabels returns the number of labels of a name in wire form, not counting the root.
 func countLabels(name []byte) int {
 	count := 0
-	for len(name) > 0 && name[0] != 0 && int(name[0]) < len(name) {
-		name = name[1+int(name[0]):]
+	for at := 0; at < len(name) && name[at] != 0 && at+int(name[at]) < len(name); at += 1 + int(name[at]) {
 		count++
 	}
 	return count
@@ -206,10 +205,11 @@ func countLabels(name []byte) int {
 
 // skipLabels returns the name without its first labels.
 func skipLabels(name []byte, count int) []byte {
-	for ; count > 0 && len(name) > 1 && int(name[0])+1 < len(name); count-- {
-		name = name[1+int(name[0]):]
+	at := 0
+	for ; count > 0 && at < len(name) && at+1+int(name[at]) < len(name); count-- {
+		at += 1 + int(name[at])
 	}
-	return name
+	return name[at:]
 }
 
 // sortKey appends a key for a lower-case name. Keys sort in the canonical order of names (RFC 4034 section 6.1). A key
