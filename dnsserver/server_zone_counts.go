@@ -87,7 +87,12 @@ func (c *zoneCounters) add(zone *zones.Zone, n uint64) {
 }
 
 // askedZone returns the zone of the question after respond, even if it is not ready. It is nil for a refused query.
-func (a *responder) askedZone() *zones.Zone { return cmp.Or(a.zone, a.unready) }
+func (a *responder) askedZone() *zones.Zone {
+	if a.zone != nil { // cmp.Or would be slower
+		return a.zone
+	}
+	return a.unready
+}
 
 // countZone counts an answered query for the zone of its question.
 func (b *batchState) countZone(c *zoneCounters, a *responder) {

@@ -1,6 +1,7 @@
 package dnsserver
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -522,6 +523,11 @@ const sendBufferSize = 256 << 10
 // isTransferQuery reports whether a message is a query of type AXFR or IXFR.
 func isTransferQuery(msg []byte) bool {
 	if len(msg) < headerSize || get16(msg, 2)&(flagQR|0xF<<11) != 0 || get16(msg, 4) != 1 {
+		return false
+	}
+
+	// Most queries lack the low octet of both types. That is quicker to see than where the name ends.
+	if rest := msg[headerSize:]; bytes.IndexByte(rest, typeAXFR) < 0 && bytes.IndexByte(rest, typeIXFR) < 0 {
 		return false
 	}
 

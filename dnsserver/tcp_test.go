@@ -474,6 +474,23 @@ func inUse() int {
 	return int(m.HeapAlloc + m.StackInuse)
 }
 
+// Only the type makes a query a transfer, even if the octets of a transfer's type stand elsewhere in it.
+func TestIsTransferQuery(t *testing.T) {
+	for _, name := range []string{"example.com.", `\000\251\000\252.example.com.`} {
+		for qtype := range uint16(1024) {
+			query, err := new(dns.Msg).SetQuestion(name, qtype).Pack()
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			want := qtype == dns.TypeAXFR || qtype == dns.TypeIXFR
+			if got := isTransferQuery(query); got != want {
+				t.Errorf("%s, type %d: got %t, want %t", name, qtype, got, want)
+			}
+		}
+	}
+}
+
 // BenchmarkTCP sends queries over loopback in three ways: each on a new connection, one after another on one
 // connection, and 16 in one segment.
 func BenchmarkTCP(b *testing.B) {
