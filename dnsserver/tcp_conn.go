@@ -526,7 +526,7 @@ func isTransferQuery(msg []byte) bool {
 		return false
 	}
 
-	// Most queries lack the low octet of both types. That is quicker to see than where the name ends.
+	// A transfer query contains the octet 251 (IXFR) or 252 (AXFR). Searching for them is faster than walking the name.
 	if rest := msg[headerSize:]; bytes.IndexByte(rest, typeAXFR) < 0 && bytes.IndexByte(rest, typeIXFR) < 0 {
 		return false
 	}

@@ -474,7 +474,7 @@ func inUse() int {
 	return int(m.HeapAlloc + m.StackInuse)
 }
 
-// Only the type makes a query a transfer, even if the octets of a transfer's type stand elsewhere in it.
+// A query is not a transfer just because its name contains the octets of AXFR or IXFR.
 func TestIsTransferQuery(t *testing.T) {
 	for _, name := range []string{"example.com.", `\000\251\000\252.example.com.`} {
 		for qtype := range uint16(1024) {
