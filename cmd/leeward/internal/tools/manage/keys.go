@@ -80,6 +80,11 @@ func (j *job) stopsNode() bool {
 	return j.changesKey() && j.removed.Addresses != nil && j.runs(j.removed.Name)
 }
 
+// dismissesNode reports whether the removed node runs, and leaves the cluster by itself when it learns of the job.
+func (j *job) dismissesNode() bool {
+	return j.stopsNode() && j.hasNewKey() && !slices.Contains(j.lacking(release.Removals), j.removed.Name)
+}
+
 // checkOtherNameServers refuses to stop a name server while resolvers may have no other.
 func (j *job) checkOtherNameServers() error {
 	if !j.stopsNode() {

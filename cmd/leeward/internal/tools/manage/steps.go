@@ -293,19 +293,20 @@ func (j *job) stepsOfReplace(m move, t turnover) error {
 		return member.Name == name && isLiving(member) && slices.Contains(m.next.Addresses, at.Addr())
 	})
 
-	if j.stopsNode() && j.hasNewKey() {
+	if j.dismissesNode() {
 		j.Printf("Leeward on %s stops now, so resolvers have one name server less until the last step.\n",
 			m.old.Addresses[0])
 	}
 
 	j.addSync(&s, j.otherThan(j.cfg.Node.Name, name))
 	j.addKeyByHand(&s)
+	var afterAddresses steps
 	switch {
 	case name == "" || name == j.cfg.Node.Name:
 	case hasJoined:
 		j.addSync(&s, []string{name})
 	default:
-		j.addHandOver(&s, m)
+		afterAddresses = j.addHandOver(&s, m)
 		if err := j.addJoin(&s, m.next); err != nil {
 			return err
 		}
@@ -320,6 +321,7 @@ func (j *job) stepsOfReplace(m move, t turnover) error {
 	if name != "" && len(m.hosts) == 0 {
 		s.add("If %s is a name server, change its address at the DNS provider or registrar.", name)
 	}
+	s = append(s, afterAddresses...)
 	j.addKeep(&s, m, len(t.gone)+len(m.moved(m.leaving())) > 0)
 	j.addFinish(&s)
 	j.print(s)
@@ -329,18 +331,28 @@ func (j *job) stepsOfReplace(m move, t turnover) error {
 	return nil
 }
 
-// addHandOver adds the steps on the old host. Two nodes with one name cannot run together.
-func (j *job) addHandOver(s *steps, m move) {
+// addHandOver adds the steps on the old host, and returns those that follow the change of the name server's address.
+// Two nodes with one name cannot run together, so the old one is stopped first, unless it leaves the cluster by itself.
+// Such a node refuses queries, and resolvers move on at once. For a stopped one, they would wait.
+func (j *job) addHandOver(s *steps, m move) (later steps) {
 	name, old := m.next.Name, m.old.Addresses[0]
 	if len(j.zonesOn(name)) > 0 && j.runs(name) {
 		s.add("To keep the comments in the zone files, copy /etc/leeward/zones from %s to the new host.", old)
 	}
 	if m.isNext(old) { // the command was repeated with the node's name
-		return
+		return nil
 	}
+
+	if j.dismissesNode() && !supervisor.IsContainer() { // a container would be restarted again and again
+		s.add("If the old host only changes its address, run \"leeward sync\" there, not join.")
+		later.add("On the old host (%s), unless it is also the new one: %s", old, supervisor.Here().Disable)
+		return later
+	}
+
 	s.add("On %s, if it still runs: %s\n"+
 		"   If that host stays, and only its address changes, run \"leeward sync\" there instead of this and "+
 		"join.", old, supervisor.Here().Disable)
+	return nil
 }
 
 func (j *job) stepsOfRemove(m move, t turnover) {
