@@ -119,9 +119,14 @@ func isOtherHost(old, next server) bool {
 // wasNode reports whether an address of a server has been in cluster.nodes.
 func (n *node) wasNode(s server) bool {
 	return slices.ContainsFunc(s.Addresses, func(a netip.Addr) bool {
-		hadIt := func(r config.RemovedServer) bool { return slices.Contains(r.Addresses, a) }
-		return slices.ContainsFunc(n.cfg.Cluster.Removed, hadIt) || state.Directory(n.cfg.State.Directory).HasListed(a)
+		return n.wasRemoved(a) || state.Directory(n.cfg.State.Directory).HasListed(a)
 	})
+}
+
+// wasRemoved reports whether an address belonged to a server that was removed or replaced.
+func (n *node) wasRemoved(a netip.Addr) bool {
+	hadIt := func(r config.RemovedServer) bool { return slices.Contains(r.Addresses, a) }
+	return slices.ContainsFunc(n.cfg.Cluster.Removed, hadIt)
 }
 
 // addKeyByHand adds the step for the nodes to which leeward sync brings no key.

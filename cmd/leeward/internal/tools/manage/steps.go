@@ -85,7 +85,7 @@ func (j *job) addElsewhere(s *steps) {
 	var homes, foreign []string
 	for _, z := range j.elsewhere {
 		if z.Source == "follow" {
-			homes = util.AppendNew(homes, j.homeOf(z.Zone))
+			homes = util.AppendNew(homes, j.hostCalled(j.homeOf(z.Zone)))
 		} else {
 			foreign = append(foreign, z.Name())
 		}
@@ -112,6 +112,14 @@ func (j *job) addElsewhere(s *steps) {
 		s.add("Correct the files or websites of these customers, whose zones were not changed:%s\n   Then run here: %s",
 			listOf(lines), strings.Join(commands, "; "))
 	}
+}
+
+// hostCalled returns how a step refers to a node. While a replaced node still runs, two hosts have its name.
+func (j *job) hostCalled(name string) string {
+	if j.dismissesNode() && name == j.removed.Name {
+		return "the new " + name
+	}
+	return name
 }
 
 // addKeep adds the step that says how long the old web server must run.
@@ -294,7 +302,7 @@ func (j *job) stepsOfReplace(m move, t turnover) error {
 	})
 
 	if j.dismissesNode() {
-		j.Printf("Leeward on %s stops now, so resolvers have one name server less until the last step.\n",
+		j.Printf("Leeward on %s stops now, so resolvers have one name server less until they have the new address.\n",
 			m.old.Addresses[0])
 	}
 
@@ -305,6 +313,9 @@ func (j *job) stepsOfReplace(m move, t turnover) error {
 	case name == "" || name == j.cfg.Node.Name:
 	case hasJoined:
 		j.addSync(&s, []string{name})
+		if j.mayAwaitItsEnd(m) {
+			afterAddresses = lastOnOldHost(m)
+		}
 	default:
 		afterAddresses = j.addHandOver(&s, m)
 		if err := j.addJoin(&s, m.next); err != nil {
@@ -344,15 +355,28 @@ func (j *job) addHandOver(s *steps, m move) (later steps) {
 	}
 
 	if j.dismissesNode() && !supervisor.IsContainer() { // a container would be restarted again and again
-		s.add("If the old host only changes its address, run \"leeward sync\" there, not join.")
-		later.add("On the old host (%s), unless it is also the new one: %s", old, supervisor.Here().Disable)
-		return later
+		s.add("If the old host only changes its address, add the new address there, and remove the old one, " +
+			"whose visitors then lose the website.\n" +
+			"   Run \"leeward sync\" there instead of join, and restart Leeward.")
+		return lastOnOldHost(m)
 	}
 
 	s.add("On %s, if it still runs: %s\n"+
 		"   If that host stays, and only its address changes, run \"leeward sync\" there instead of this and "+
 		"join.", old, supervisor.Here().Disable)
 	return nil
+}
+
+// mayAwaitItsEnd reports whether an earlier run of the command may have left the old host to be switched off last.
+func (j *job) mayAwaitItsEnd(m move) bool {
+	return isOtherHost(m.old, m.next) && slices.ContainsFunc(m.old.Addresses, j.wasRemoved) && !supervisor.IsContainer()
+}
+
+// lastOnOldHost returns the step that switches off a node after its successor has joined.
+func lastOnOldHost(m move) (s steps) {
+	s.add("Skip this step if the old host (%s) is gone, or is also the new one.\n"+
+		"   When resolvers have the new address, run there: %s", m.old.Addresses[0], supervisor.Here().Disable)
+	return s
 }
 
 func (j *job) stepsOfRemove(m move, t turnover) {
