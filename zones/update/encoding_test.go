@@ -2,6 +2,9 @@ package update
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
+	"io"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -60,6 +63,44 @@ func TestEncoding(t *testing.T) {
 	var got Result
 	if err := got.UnmarshalBinary(octets); err != nil || got != want {
 		t.Errorf("result: %v: %+v, want %+v", err, got, want)
+	}
+}
+
+// partWriter collects what is written.
+type partWriter struct {
+	parts  [][]byte
+	failAt int // number of the one write that fails; 0: none
+}
+
+func (w *partWriter) Write(part []byte) (int, error) {
+	if w.failAt--; w.failAt == 0 {
+		return 0, io.ErrShortWrite
+	}
+	w.parts = append(w.parts, bytes.Clone(part))
+	return len(part), nil
+}
+
+func TestStateIsWrittenInParts(t *testing.T) {
+	s, files := &State{}, zones.NewSet(zoneOf(t, 1))
+	for i := range 2000 {
+		add := request(t, fmt.Sprintf("+h%d.z. 60 TXT %s", i, strings.Repeat("x", 200)))
+		entry, _ := Evaluate(files, s, []Request{add})
+		s = s.With(entry)
+	}
+	want, _ := s.MarshalBinary()
+
+	w := &partWriter{}
+	size, err := s.WriteTo(w)
+	if got := bytes.Join(w.parts, nil); err != nil || !bytes.Equal(got, want) || size != int64(len(want)) {
+		t.Errorf("%v: it reports %d octets, and wrote %d; want the %d of MarshalBinary", err, size, len(got), len(want))
+	}
+	if len(w.parts) < 6 {
+		t.Errorf("%d octets came in %d parts", size, len(w.parts))
+	}
+
+	w = &partWriter{failAt: 3}
+	if _, err := s.WriteTo(w); !errors.Is(err, io.ErrShortWrite) || len(w.parts) != 2 {
+		t.Errorf("the third part failed, but it wrote %d parts, with the error %v", len(w.parts), err)
 	}
 }
 

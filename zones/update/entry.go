@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -62,7 +63,33 @@ func (z zoneEntry) apply(live, deleted *content) (*content, *content) {
 func (e Entry) Empty() bool { return len(e.zones)+len(e.tokens) == 0 }
 
 // MarshalBinary encodes s as an Entry. Applying that Entry to an empty State gives s again.
-func (s *State) MarshalBinary() ([]byte, error) {
+func (s *State) MarshalBinary() ([]byte, error) { return s.asEntry().MarshalBinary() }
+
+// partSize is about how many octets WriteTo writes at once.
+const partSize = 64 << 10
+
+// WriteTo writes what MarshalBinary returns, but in parts, so that a large state needs no large buffer.
+func (s *State) WriteTo(w io.Writer) (total int64, err error) {
+	write := func(part []byte) {
+		if err == nil {
+			var written int
+			written, err = w.Write(part)
+			total += int64(written)
+		}
+	}
+
+	rest := s.asEntry().encode(nil, func(part []byte) []byte {
+		if len(part) < partSize {
+			return part
+		}
+		write(part)
+		return part[:0]
+	})
+	write(rest)
+	return total, err
+}
+
+func (s *State) asEntry() Entry {
 	whole := func(origin zones.Name, c *content) zoneEntry {
 		return zoneEntry{origin: origin, offset: c.offset, nodes: slices.Concat(c.names...), head: c.head}
 	}
@@ -79,7 +106,7 @@ func (s *State) MarshalBinary() ([]byte, error) {
 	for _, name := range slices.Sorted(s.tokens.Keys()) {
 		e.tokens = append(e.tokens, s.tokens.Get(name))
 	}
-	return e.MarshalBinary()
+	return e
 }
 
 // UnmarshalBinary decodes what MarshalBinary returned.
@@ -104,6 +131,12 @@ func (s *State) UnmarshalBinary(octets []byte) error {
 //	variable      in the second format: the step, whether a head follows, the head
 //	variable    in the second format: number of tokens, the tokens
 func (e Entry) MarshalBinary() ([]byte, error) {
+	keep := func(octets []byte) []byte { return octets }
+	return e.encode(make([]byte, 0, e.roughSize()), keep), nil
+}
+
+// encode appends the entry to a buffer. After each name and zone, it goes on with the buffer that flush returns.
+func (e Entry) encode(to []byte, flush func([]byte) []byte) []byte {
 	format := byte(firstFormat)
 	needsSecond := func(z zoneEntry) bool { return z.head != nil || z.step != changeZone }
 	if len(e.tokens) > 0 || slices.ContainsFunc(e.zones, needsSecond) {
@@ -113,12 +146,12 @@ func (e Entry) MarshalBinary() ([]byte, error) {
 		format = thirdFormat
 	}
 
-	to := binary.AppendUvarint(append(make([]byte, 0, e.roughSize()), format), uint64(len(e.zones)))
+	to = binary.AppendUvarint(append(to, format), uint64(len(e.zones)))
 	for _, z := range e.zones {
 		to = binary.BigEndian.AppendUint32(append(to, z.origin...), z.offset)
 		to = binary.AppendUvarint(to, uint64(len(z.nodes)))
 		for _, n := range z.nodes {
-			to = n.encode(to, z.origin)
+			to = flush(n.encode(to, z.origin))
 		}
 
 		if format >= secondFormat {
@@ -126,6 +159,7 @@ func (e Entry) MarshalBinary() ([]byte, error) {
 				to = z.head.encode(to)
 			}
 		}
+		to = flush(to)
 	}
 
 	if format >= secondFormat {
@@ -134,11 +168,11 @@ func (e Entry) MarshalBinary() ([]byte, error) {
 			to = t.encode(to, format)
 		}
 	}
-	return to, nil
+	return to
 }
 
 // roughSize returns a little more than the encoded size of a usual entry. A buffer that grows would copy a large state
-// several times, while all updates wait.
+// several times.
 func (e Entry) roughSize() int {
 	const perZone, perSet = 192, 12
 	size := perZone * (1 + len(e.zones) + len(e.tokens))

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -64,6 +65,16 @@ func (v *version) encode() []byte {
 		panic(err) // cannot happen: every state can be encoded
 	}
 	return slices.Insert(octets, 0, binary.BigEndian.AppendUint64(nil, v.number)...)
+}
+
+// writeTo writes what encode returns, and returns its size.
+func (v *version) writeTo(w io.Writer) (size int, err error) {
+	number := binary.BigEndian.AppendUint64(nil, v.number)
+	if _, err := w.Write(number); err != nil {
+		return 0, err
+	}
+	written, err := v.state.WriteTo(w)
+	return len(number) + int(written), err
 }
 
 // privateMark precedes an entry or a state that has records of a private zone. Release 0.3 would answer everyone with
@@ -406,14 +417,21 @@ func (f *savedFile) run(ctx context.Context, log *slog.Logger) error {
 	return nil
 }
 
-// write replaces both files by a whole version, and returns when it is on disk.
+// write replaces both files by a whole version, and returns when it is on disk. All updates wait meanwhile, so it uses
+// no large buffer: on a busy node, Go would first make it wait for a whole garbage collection.
 func (f *savedFile) write(v *version) error {
 	f.written = nil
-	directory, octets := filepath.Dir(f.path), v.encode()
+	directory := filepath.Dir(f.path)
 	if err := os.MkdirAll(directory, 0o700); err != nil {
 		return err
 	}
-	if err := util.WriteFile(f.path, octets); err != nil {
+
+	sum, size := crc32.NewIEEE(), 0
+	fill := func(file *os.File) (err error) {
+		size, err = v.writeTo(io.MultiWriter(file, sum))
+		return err
+	}
+	if err := util.ReplaceFile(f.path, util.UniqueName, fill); err != nil {
 		return err
 	}
 
@@ -424,7 +442,7 @@ func (f *savedFile) write(v *version) error {
 	if err := errors.Join(os.WriteFile(f.changes, nil, 0o600), util.Sync(directory)); err != nil {
 		return err
 	}
-	f.written, f.sum, f.room, f.entries, f.dirty = v, crc32.ChecksumIEEE(octets), max(len(octets), leastRoom), 0, false
+	f.written, f.sum, f.room, f.entries, f.dirty = v, sum.Sum32(), max(size, leastRoom), 0, false
 	return nil
 }
 
