@@ -790,7 +790,7 @@ type Remembered struct {
 // up, and the servers that have passed. The list is never nil, because an empty list must replace the failures that
 // were saved before.
 func (v *Verdicts) Remember() []Remembered {
-	list := []Remembered{}
+	list := make([]Remembered, 0, len(v.Uplinks)+len(v.Services))
 	for u := range v.Uplinks {
 		list = v.Uplinks[u].remember(list, v.network.placeOf(UplinkIndex(u)), 0)
 	}

@@ -50,6 +50,7 @@ type Monitor struct {
 
 	active   bool // there is something to judge, or was since the last change of the network
 	in       *settings.Settings
+	last     judgement
 	prober   *probe.Prober
 	stop     func() // stops the prober, and waits for it; nil while it does not run
 	tally    *dnsserver.Tally
@@ -150,10 +151,10 @@ func probeAlike(old, next *settings.Settings) bool {
 }
 
 // Start starts the load meter, and the prober unless it runs already.
-func (m *Monitor) Start(ctx context.Context, services []steering.Service) {
+func (m *Monitor) Start(ctx context.Context, w Watched) {
 	m.meter.Load().Start(ctx, m.log)
-	m.recallLate(services)
-	m.assign(services, m.hosts.named, true)
+	m.watch(w)
+	m.assign(w.Services, m.hosts.named, true)
 	if m.stop != nil {
 		return
 	}

@@ -10,27 +10,34 @@ import (
 
 	"leeward/cluster"
 	"leeward/cluster/probe"
+	"leeward/cmd/leeward/internal/edits/settings"
 	"leeward/dnsserver"
 	"leeward/internal/util"
 	"leeward/steering"
 )
 
-// SetOwners sets the owners of the customers' services, and the hosts that may be probed at private addresses. Call it
-// before Start or Judge.
-func (m *Monitor) SetOwners(owners map[steering.TargetID][]string, trusted map[steering.TargetID]bool) {
-	m.owners, m.hosts.trusted = owners, trusted
+// Watched is what the zones in service want to have probed and judged.
+type Watched struct {
+	Services []steering.Service
+	Owners   map[steering.TargetID][]string // of the customers' services
+	Trusted  map[steering.TargetID]bool     // hosts that may be probed at private addresses
+}
+
+// watch takes over the owners and trusted hosts, and the saved verdicts on new services.
+func (m *Monitor) watch(w Watched) {
+	m.owners, m.hosts.trusted = w.Owners, w.Trusted
+	m.recallLate(w.Services)
 }
 
 // Judge computes verdicts from all known facts, and puts them into a view that is not published yet.
-func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
-	in, before := m.in, m.Verdicts()
-	m.recallLate(services)
+func (m *Monitor) Judge(view *dnsserver.View, w Watched) {
+	in, before, services := m.in, m.Verdicts(), w.Services
+	m.watch(w)
 	if m.active = m.active || len(services) > 0; !m.active {
 		m.cluster.SetDigests(in.Digest, steering.Digest{}) // a reload may have removed the last colo
 		return
 	}
-	view.Contact = m.watchQueries()
-	view.Waits, view.AllWait = m.CutOff(), m.contact.ownLink
+	contact := m.watchQueries()
 	m.shareVotes(services, view.Hosts)
 
 	rules := in.Config.Steering
@@ -79,10 +86,32 @@ func (m *Monitor) Judge(view *dnsserver.View, services []steering.Service) {
 	facts.Before = verdicts
 	m.shareWork(&facts)
 
-	view.Network, view.Map, view.Lacks, view.Verdicts = in.Network, clients, lacks, verdicts
-	view.TTL, view.Preempt = rules.TTL, rules.Preempt
-	view.Tally, view.Asked, view.Hosts = m.tally, m.Counters().Asked, m.hosts.table
-	view.Given = &m.given
+	m.last = judgement{in: in, services: services, hosts: view.Hosts, fill: func(view *dnsserver.View) {
+		view.Contact, view.Waits, view.AllWait = contact, m.CutOff(), m.contact.ownLink
+		view.Network, view.Map, view.Lacks, view.Verdicts = in.Network, clients, lacks, verdicts
+		view.TTL, view.Preempt = rules.TTL, rules.Preempt
+		view.Tally, view.Asked, view.Hosts = m.tally, m.Counters().Asked, m.hosts.table
+		view.Given = &m.given
+	}}
+	m.last.fill(view)
+}
+
+// judgement has the result of a call of Judge, and what was judged.
+type judgement struct {
+	in       *settings.Settings
+	services []steering.Service
+	hosts    *dnsserver.Hosts
+	fill     func(*dnsserver.View)
+}
+
+// JudgeIfChanged is like Judge, but keeps the last verdicts if the settings, services and hosts are the same. New votes
+// then wait for the next call of Judge.
+func (m *Monitor) JudgeIfChanged(view *dnsserver.View, w Watched) {
+	if m.last.in == m.in && util.SameSlice(m.last.services, w.Services) && m.last.hosts == view.Hosts {
+		m.last.fill(view)
+		return
+	}
+	m.Judge(view, w)
 }
 
 // shareVotes sends the votes of this node to the others, and updates the targets that it probes.
@@ -361,6 +390,7 @@ func (o *ownVotes) keep(vote steering.Vote) {
 func (o *ownVotes) bulletin(n *steering.Network, f *steering.Facts) *steering.Bulletin {
 	maps.DeleteFunc(o.notable, func(_ steering.TargetID, v steering.Vote) bool { return v.Plain(f.Ramp, f.Now) })
 	next := &steering.Bulletin{}
+	next.Votes = slices.Grow(next.Votes, len(o.notable))
 	for _, vote := range o.notable {
 		next.Votes = append(next.Votes, n.NamePort(vote, o.roster, f))
 	}

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/miekg/dns"
 
 	"leeward/cmd/leeward/internal/serving/derive"
 	"leeward/dnsserver/interop/testenv"
+	"leeward/steering"
 	"leeward/zones"
 	"leeward/zones/update"
 )
@@ -47,5 +49,51 @@ func TestUpdateWaitsForSignedZone(t *testing.T) {
 	})
 	if got := texts(t, s, "new.example.org."); !slices.Equal(got, []string{"new"}) {
 		t.Errorf("after %+v, the answer has %q", result, got)
+	}
+}
+
+// With many checked addresses, a judgement takes long. An update waits for one only if it changes what is checked.
+func TestUpdateWaitsForVerdictsOnlyIfServicesChange(t *testing.T) {
+	t.Parallel()
+	p := newFixture(t)
+	p.edit(t, "directory: zones", "directory: zones, "+
+		"keys: [{name: tools, secret: dGhlIGtleSBvZiB0aGUgY2xpZW50cw==}], dynamic: [{key: tools}]")
+	p.edit(t, "steering: {", "steering: {allow_targets: [127.200.0.0/13], ")
+	s, _ := p.startLogged(t)
+
+	var waits atomic.Int32
+	s.inLoop(t.Context(), func() {
+		s.health.JudgeBy = func(n *steering.Network, f steering.Facts) *steering.Verdicts {
+			if s.zones.Current().Answers != s.View().Zones {
+				waits.Add(1)
+			}
+			return steering.Judge(n, f)
+		}
+	})
+	addText := func(owner, text string) {
+		t.Helper()
+		data := string(rune(len(text))) + text
+		record := zones.Record{Owner: derive.Name(owner), Type: dns.TypeTXT, TTL: 60, RData: data}
+		u := update.Request{Zone: derive.Name("example.org"), Key: derive.Name("tools")}
+		u.Changes = []update.Record{{Class: dns.ClassINET, Record: record}}
+		testenv.WaitFor(t, "the update", func() bool { return s.server.OnDynamicUpdate(u).RCode == dns.RcodeSuccess })
+	}
+
+	addText("first.example.org", "starts the log")
+	waits.Store(0)
+	addText("new.example.org", "new")
+	if got := texts(t, s, "new.example.org."); !slices.Equal(got, []string{"new"}) || waits.Load() != 0 {
+		t.Errorf("a text waited for %d judgements, and the answer has %q", waits.Load(), got)
+	}
+	s.inLoop(t.Context(), func() {
+		s.renewWith(s.health.JudgeIfChanged)
+		if view := s.View(); view.Verdicts != s.health.Verdicts() || view.Network == nil {
+			t.Error("a view without a judgement lacks the last verdicts")
+		}
+	})
+
+	addText("_steer.www.example.org", "v=steer1; check=tcp://:9")
+	if waits.Load() == 0 {
+		t.Error("a new check went into service without a judgement")
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"leeward/cluster"
 	"leeward/cmd/leeward/internal/admin"
+	"leeward/cmd/leeward/internal/agreement/health"
 	"leeward/cmd/leeward/internal/agreement/membership"
 	"leeward/cmd/leeward/internal/api"
 	"leeward/cmd/leeward/internal/config"
@@ -75,7 +76,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	if !d.opts.Crashed.IsZero() && d.gate.JudgeCrash(d.edits(), d.opts.Ended, d.opts.Crashed) {
 		d.zones.Renew()
 	}
-	d.startHealth(duties)
+	d.health.Start(duties, watchedBy(d.zones.Current()))
 	d.zones.Refresh()
 	d.zones.ForgetPrepared()
 
@@ -347,6 +348,14 @@ func (d *Daemon) loop(ctx context.Context) error {
 	records := d.newRecords     // nil during a pause
 	var resume <-chan time.Time // ends the pause
 	var lastTook time.Duration
+	afterRecords := func() {
+		began := time.Now()
+		d.zones.RenewRecords()
+		d.renewWith(d.health.JudgeIfChanged)
+		took := time.Since(began)
+		pause := recordsPause * (min(took, lastTook) - quickRecords) // one slow change is no stream
+		records, resume, lastTook = nil, time.After(min(pause, longestRecordsPause)), took
+	}
 
 	var rested <-chan time.Time // ends the pause after news; nil: there is none
 	afterNews := func() {
@@ -357,6 +366,14 @@ func (d *Daemon) loop(ctx context.Context) error {
 	}
 
 	for ctx.Err() == nil {
+		// On a busy node, a judgement is always due, and takes long. An update that has waited for one comes next.
+		if hasArrived(resume) {
+			records, resume = d.newRecords, nil
+		}
+		if hasArrived(records) {
+			afterRecords()
+		}
+
 		gossip, votes, lookups := d.node.Changed(), d.health.Changed(), d.zones.Hosts.Changed()
 		if rested != nil {
 			gossip, votes, lookups = nil, nil, nil
@@ -379,12 +396,7 @@ func (d *Daemon) loop(ctx context.Context) error {
 		case <-rested:
 			rested = nil
 		case <-records:
-			began := time.Now()
-			d.zones.RenewRecords()
-			d.renew()
-			took := time.Since(began)
-			pause := recordsPause * (min(took, lastTook) - quickRecords) // one slow change is no stream
-			records, resume, lastTook = nil, time.After(min(pause, longestRecordsPause)), took
+			afterRecords()
 		case <-resume:
 			records, resume = d.newRecords, nil
 		case <-d.kernel.Unready():
@@ -394,14 +406,25 @@ func (d *Daemon) loop(ctx context.Context) error {
 	return nil
 }
 
-func (d *Daemon) startHealth(ctx context.Context) {
-	zones := d.zones.Current()
-	d.health.SetOwners(zones.Owners, zones.Trusted)
-	d.health.Start(ctx, zones.Services)
+// hasArrived takes a value from a channel, if one is waiting.
+func hasArrived[T any](c <-chan T) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+func watchedBy(zones *served.Zones) health.Watched {
+	return health.Watched{Services: zones.Services, Owners: zones.Owners, Trusted: zones.Trusted}
 }
 
 // renew makes a view of the configuration, the zones and new verdicts, and publishes it. Only the loop calls it.
-func (d *Daemon) renew() {
+func (d *Daemon) renew() { d.renewWith(d.health.Judge) }
+
+// renewWith is like renew, but gets the verdicts from a function.
+func (d *Daemon) renewWith(judge func(*dnsserver.View, health.Watched)) {
 	defer func() { d.judgedAt.Store(time.Now().UnixNano()) }()
 	if d.isDismissed.Load() {
 		d.kernel.publish(withoutZones(*d.View()), d.server, false)
@@ -420,8 +443,7 @@ func (d *Daemon) renew() {
 	view := d.rules.View(in.Config, nodeKeys, earlier)
 	view.Cookies = cookies(d.node, d.takeover.secret)
 	d.zones.Fill(view)
-	d.health.SetOwners(zones.Owners, zones.Trusted)
-	d.health.Judge(view, zones.Services)
+	judge(view, watchedBy(zones))
 	d.zones.Flatten(view)
 	view.MovesClients = in.Config.Beacon != nil && in.Config.Beacon.Mode == "on"
 	d.clients.Apply(view, in.Config)
@@ -578,7 +600,7 @@ func (d *Daemon) install(next *settings.Settings) {
 	d.inForce.Store(next)
 	if next.Config != old.Config || !next.SameNetwork(old) {
 		d.zones.Configure()
-		d.startHealth(d.running)
+		d.health.Start(d.running, watchedBy(d.zones.Current()))
 	}
 	d.renew()
 }
