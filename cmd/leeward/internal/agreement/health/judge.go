@@ -35,6 +35,7 @@ func (m *Monitor) Judge(view *dnsserver.View, w Watched) {
 	m.watch(w)
 	if m.active = m.active || len(services) > 0; !m.active {
 		m.cluster.SetDigests(in.Digest, steering.Digest{}) // a reload may have removed the last colo
+		m.last = judgement{}
 		return
 	}
 	contact := m.watchQueries()
